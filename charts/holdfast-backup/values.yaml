@@ -12,7 +12,7 @@ commonLabels: {}
 watchNamespaces: []
 
 # Name of this installation. It is part of each schedule's folder at the destination, so Kubernetes clusters that share
-# a destination need different IDs. Use the ownerID of the Garage chart, or restored buckets are not taken back.
+# a destination need different IDs. Use the ownerID of the Garage chart, or restored buckets are not reclaimed.
 ownerID: default
 
 # Settings for every Pod of this chart, and for every Pod that its controllers create. See docs/how-to/platforms.md.

@@ -13,7 +13,7 @@ commonLabels: {}
 watchNamespaces: []
 
 # Names this installation in the ownership markers on servers, Secrets and PVCs. After a prune, a restore or a rebuild, a
-# resource takes back what has its kind, namespace, name and owner ID. Keep the value when you rebuild. Use a different
+# resource reclaims what has its kind, namespace, name and owner ID. Keep the value when you rebuild. Use a different
 # one in each Kubernetes cluster that manages objects on the same servers.
 ownerID: default
 
@@ -75,7 +75,7 @@ automaticRecovery:
   enabled: false
 
 # The Garage operator Deployment.
-operator:
+controller:
   # One replica is the leader, and the others are on standby. highAvailability raises this to 2.
   replicas: 1
   image:

@@ -13,7 +13,7 @@ commonLabels: {}
 watchNamespaces: []
 
 # Names this installation in the ownership markers on servers, Secrets and PVCs. After a prune, a restore or a rebuild, a
-# resource takes back what has its kind, namespace, name and owner ID. Keep the value when you rebuild. Use a different
+# resource reclaims what has its kind, namespace, name and owner ID. Keep the value when you rebuild. Use a different
 # one in each Kubernetes cluster that manages objects on the same servers.
 ownerID: default
 

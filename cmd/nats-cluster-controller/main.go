@@ -28,9 +28,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 

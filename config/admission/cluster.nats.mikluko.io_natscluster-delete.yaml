@@ -20,16 +20,18 @@ spec:
       'foregroundDeletion' in oldObject.metadata.?finalizers.orValue([]) ? 'Foreground' : ''
   - name: protected
     expression: "'cluster.nats.mikluko.io/jetstream-data' in oldObject.metadata.?finalizers.orValue([])"
+  - name: force
+    expression: oldObject.metadata.?annotations[?'cluster.nats.mikluko.io/force-delete'].orValue('false')
   - name: forced
-    expression: |-
-      oldObject.metadata.?annotations[?'cluster.nats.mikluko.io/force-delete'].orValue('false').trim().lowerAscii() !=
-      'false'
+    expression: variables.force == '' || variables.force.trim() == 'true'
   validations:
   - expression: "variables.policy != 'Foreground' || !variables.protected || variables.forced"
     reason: Forbidden
     messageExpression: |-
       'NatsCluster ' + oldObject.metadata.name + ' may have streams, and propagation policy ' + variables.policy +
-      ' would bypass the check for them. Use background deletion, which waits until the streams are deleted: ' +
+      ' would bypass the check for them. ' +
+      (variables.force == 'false' ? '' : 'Its force-delete annotation has no effect unless it is true or empty. ') +
+      'Use background deletion, which waits until the streams are deleted: ' +
       'kubectl delete --cascade=background, or argocd app delete --propagation-policy background'
 ---
 apiVersion: admissionregistration.k8s.io/v1

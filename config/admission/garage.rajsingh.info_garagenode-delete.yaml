@@ -19,6 +19,9 @@ spec:
   - name: not-a-gateway
     expression: "!oldObject.spec.?gateway.orValue(false)"
   variables:
+  - name: id
+    expression: |-
+      oldObject.?status.?nodeId.orValue(oldObject.spec.?nodeId.orValue(dyn(oldObject.metadata).uid)).lowerAscii()
   - name: neverInLayout
     expression: "!oldObject.?status.?everInLayout.orValue(false) && !oldObject.?status.?inLayout.orValue(false)"
   - name: drained
@@ -31,10 +34,11 @@ spec:
     expression: |-
       !oldObject.?status.?inLayout.orValue(false) &&
       oldObject.metadata.?annotations[?'garage.rajsingh.info/allow-missing-data'].orValue('').lowerAscii() ==
-      oldObject.?status.?nodeId.orValue(oldObject.spec.?nodeId.orValue(dyn(oldObject.metadata).uid)).lowerAscii()
+      variables.id
   - name: replacedAsLost
     expression: |-
-      oldObject.metadata.?annotations[?'garage.rajsingh.info/acknowledge-lost-source'].hasValue() &&
+      oldObject.metadata.?annotations[?'garage.rajsingh.info/acknowledge-lost-source'].orValue('')
+      .trim().lowerAscii() == variables.id &&
       !oldObject.?status.?connected.orValue(false) &&
       oldObject.?status.?conditions.orValue([]).exists(c, c.type == 'DrainPrepared' &&
       c.reason in ['PreparedForDeletion', 'WaitingForReplacement'])

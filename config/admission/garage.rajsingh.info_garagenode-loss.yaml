@@ -21,8 +21,8 @@ spec:
     expression: "'garage.rajsingh.info/acknowledge-lost-source'"
   - name: changed
     expression: |-
-      [variables.lost, 'garage.rajsingh.info/remove-lost-role', 'garage.rajsingh.info/accept-data-loss'].filter(k,
-      variables.annotations[?k] != oldObject.metadata.?annotations[?k])
+      [variables.lost, 'garage.rajsingh.info/remove-lost-role', 'garage.rajsingh.info/accept-data-volume-loss']
+      .filter(k, variables.annotations[?k] != oldObject.metadata.?annotations[?k])
   - name: added
     expression: variables.changed.filter(k, k in variables.annotations)
   - name: accepted

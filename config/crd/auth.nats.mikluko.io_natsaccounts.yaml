@@ -968,43 +968,12 @@ spec:
                 description: |-
                   earlierJWTExpiry is when the last earlier JWT expires, if that is after the current one. A server that was away may
                   have that JWT, so a deletion of the account is repeated until then. The year 9999 means never.
+                  This field is internal.
                 format: date-time
                 pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 maxItems: 0
                 minItems: 1
                 type: string
-              holder:
-                description: holder records that this object has written the account
-                  on the servers, or that another one has taken it.
-                minProperties: 1
-                properties:
-                  cluster:
-                    description: cluster is the Kubernetes cluster of that object,
-                      while taking the account from there needs consent.
-                    maxLength: 8
-                    minLength: 1
-                    type: string
-                  displacedBy:
-                    description: displacedBy is the UID of the object that has the
-                      account instead.
-                    maxLength: 64
-                    minLength: 1
-                    type: string
-                  since:
-                    description: since is the time of issue of the JWT with which
-                      this object took the account.
-                    format: date-time
-                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
-                    maxItems: 0
-                    minItems: 1
-                    type: string
-                  uid:
-                    description: uid is the metadata.uid that the other fields apply
-                      to.
-                    maxLength: 64
-                    minLength: 1
-                    type: string
-                type: object
               imports:
                 description: imports lists the imports in the JWT.
                 items:
@@ -1053,7 +1022,9 @@ spec:
                 minLength: 1
                 type: string
               jwtHash:
-                description: jwtHash identifies the current JWT.
+                description: |-
+                  jwtHash identifies the current JWT.
+                  This field is internal.
                 maxLength: 64
                 minLength: 1
                 type: string
@@ -1063,6 +1034,38 @@ spec:
                 format: int64
                 minimum: -1
                 type: integer
+              ownership:
+                description: ownership records that this object has written the account
+                  on the servers, or that another one has taken it.
+                minProperties: 1
+                properties:
+                  cluster:
+                    description: cluster is the Kubernetes cluster of that object,
+                      while taking the account from there needs consent.
+                    maxLength: 8
+                    minLength: 1
+                    type: string
+                  displacedBy:
+                    description: displacedBy is the UID of the object that has the
+                      account instead.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                  since:
+                    description: since is the time of issue of the JWT with which
+                      this object took the account.
+                    format: date-time
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
+                    type: string
+                  uid:
+                    description: uid is the metadata.uid that the other fields apply
+                      to.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                type: object
               publicKey:
                 description: publicKey is the account's identity.
                 maxLength: 56

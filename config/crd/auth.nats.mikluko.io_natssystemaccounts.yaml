@@ -321,13 +321,27 @@ spec:
                 description: |-
                   earlierJWTExpiry is when the last earlier JWT expires, if that is after the current one. A server that was away may
                   have that JWT, so a deletion of the account is repeated until then. The year 9999 means never.
+                  This field is internal.
                 format: date-time
                 pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 maxItems: 0
                 minItems: 1
                 type: string
-              holder:
-                description: holder records that this object has written the account
+              jwtHash:
+                description: |-
+                  jwtHash identifies the current JWT.
+                  This field is internal.
+                maxLength: 64
+                minLength: 1
+                type: string
+              observedGeneration:
+                description: observedGeneration is the metadata.generation that this
+                  status describes, or -1 before the first reconcile.
+                format: int64
+                minimum: -1
+                type: integer
+              ownership:
+                description: ownership records that this object has written the account
                   on the servers, or that another one has taken it.
                 minProperties: 1
                 properties:
@@ -358,17 +372,6 @@ spec:
                     minLength: 1
                     type: string
                 type: object
-              jwtHash:
-                description: jwtHash identifies the current JWT.
-                maxLength: 64
-                minLength: 1
-                type: string
-              observedGeneration:
-                description: observedGeneration is the metadata.generation that this
-                  status describes, or -1 before the first reconcile.
-                format: int64
-                minimum: -1
-                type: integer
               publicKey:
                 description: publicKey is the account's identity.
                 maxLength: 56

@@ -68,15 +68,21 @@ spec:
                     description: encryption encrypts the backups with rclone's crypt
                       format. To change the password, also change the prefix.
                     properties:
-                      secretName:
-                        description: secretName names a Secret in this namespace with
+                      secretRef:
+                        description: secretRef names a Secret in this namespace with
                           the key password.
-                        maxLength: 253
-                        minLength: 1
-                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
-                        type: string
+                        properties:
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - name
+                        type: object
                     required:
-                    - secretName
+                    - secretRef
                     type: object
                   persistentVolumeClaim:
                     description: persistentVolumeClaim stores the backups on an existing
@@ -107,22 +113,34 @@ spec:
                         minLength: 1
                         pattern: ^[0-9A-Za-z][-_.0-9A-Za-z]*$
                         type: string
-                      caSecretName:
+                      caSecretRef:
                         description: |-
-                          caSecretName names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
+                          caSecretRef names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
                           public root certificates.
-                        maxLength: 253
-                        minLength: 1
-                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
-                        type: string
-                      credentialsSecretName:
+                        properties:
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      credentialsSecretRef:
                         description: |-
-                          credentialsSecretName names a Secret in this namespace with the keys access-key-id and secret-access-key, or
+                          credentialsSecretRef names a Secret in this namespace with the keys access-key-id and secret-access-key, or
                           AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the Jobs use the AWS role of spec.job.serviceAccountName.
-                        maxLength: 253
-                        minLength: 1
-                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
-                        type: string
+                        properties:
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - name
+                        type: object
                       endpoint:
                         description: endpoint is the URL of the S3 API, such as https://s3.eu-west-1.amazonaws.com.
                         maxLength: 1024
@@ -292,13 +310,20 @@ spec:
                     minLength: 1
                     pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                     type: string
-                  timeoutMinutes:
-                    description: timeoutMinutes ends a Job that takes longer, and
-                      limits the lifetime of its credentials. Defaults to 360.
-                    format: int32
-                    maximum: 10080
-                    minimum: 1
-                    type: integer
+                  timeout:
+                    description: |-
+                      timeout ends a Job that takes longer, and limits the lifetime of its credentials. It is from 1m to 168h, and
+                      defaults to 6h.
+                    maxLength: 32
+                    minLength: 1
+                    pattern: ^(0|([0-9]{1,6}h)?([0-9]{1,7}m)?([0-9]{1,9}s)?)$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be from 1m to 168h
+                      rule: duration(self) >= duration('1m') && duration(self) <=
+                        duration('168h')
+                    - message: the largest unit is h, such as 168h for 7d
+                      rule: '!self.endsWith(''d'') && !self.endsWith(''w'')'
                   tolerations:
                     description: tolerations are those of the Pods.
                     items:
@@ -353,14 +378,20 @@ spec:
                 description: retention limits the copies at the destination. By default,
                   nothing is pruned.
                 properties:
-                  credentialsSecretName:
+                  credentialsSecretRef:
                     description: |-
-                      credentialsSecretName names a Secret with other S3 credentials for pruning, so that those of the destination need no
+                      credentialsSecretRef names a Secret with other S3 credentials for pruning, so that those of the destination need no
                       permission to delete.
-                    maxLength: 253
-                    minLength: 1
-                    pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
-                    type: string
+                    properties:
+                      name:
+                        description: name is the Secret's name.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - name
+                    type: object
                   keepDays:
                     description: keepDays keeps every copy for this many days.
                     format: int32
@@ -858,6 +889,12 @@ spec:
                       description: lacksConsumers is true if a stream was copied without
                         some of its consumers.
                       type: boolean
+                    lossToken:
+                      description: lossToken gives up the copy if it is in the schedule's
+                        annotation backup.holdfast.dev/accept-copy-loss.
+                      maxLength: 32
+                      minLength: 1
+                      type: string
                     name:
                       description: name is its name.
                       maxLength: 255
@@ -877,12 +914,6 @@ spec:
                       - BeforeLoss
                       - LastComplete
                       - Locked
-                      type: string
-                    releaseToken:
-                      description: releaseToken gives up the copy if it is in the
-                        schedule's annotation backup.holdfast.dev/accept-copy-loss.
-                      maxLength: 32
-                      minLength: 1
                       type: string
                     run:
                       description: run is the run that has this copy of it.

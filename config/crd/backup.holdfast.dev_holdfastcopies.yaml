@@ -213,13 +213,20 @@ spec:
                     minLength: 1
                     pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                     type: string
-                  timeoutMinutes:
-                    description: timeoutMinutes ends a Job that takes longer, and
-                      limits the lifetime of its credentials. Defaults to 360.
-                    format: int32
-                    maximum: 10080
-                    minimum: 1
-                    type: integer
+                  timeout:
+                    description: |-
+                      timeout ends a Job that takes longer, and limits the lifetime of its credentials. It is from 1m to 168h, and
+                      defaults to 6h.
+                    maxLength: 32
+                    minLength: 1
+                    pattern: ^(0|([0-9]{1,6}h)?([0-9]{1,7}m)?([0-9]{1,9}s)?)$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be from 1m to 168h
+                      rule: duration(self) >= duration('1m') && duration(self) <=
+                        duration('168h')
+                    - message: the largest unit is h, such as 168h for 7d
+                      rule: '!self.endsWith(''d'') && !self.endsWith(''w'')'
                   tolerations:
                     description: tolerations are those of the Pods.
                     items:
@@ -280,22 +287,34 @@ spec:
                     minLength: 1
                     pattern: ^[0-9A-Za-z][-_.0-9A-Za-z]*$
                     type: string
-                  caSecretName:
+                  caSecretRef:
                     description: |-
-                      caSecretName names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
+                      caSecretRef names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
                       public root certificates.
-                    maxLength: 253
-                    minLength: 1
-                    pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
-                    type: string
-                  credentialsSecretName:
+                    properties:
+                      name:
+                        description: name is the Secret's name.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  credentialsSecretRef:
                     description: |-
-                      credentialsSecretName names a Secret in this namespace with the keys access-key-id and secret-access-key, or
+                      credentialsSecretRef names a Secret in this namespace with the keys access-key-id and secret-access-key, or
                       AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the Jobs use the AWS role of spec.job.serviceAccountName.
-                    maxLength: 253
-                    minLength: 1
-                    pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
-                    type: string
+                    properties:
+                      name:
+                        description: name is the Secret's name.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - name
+                    type: object
                   endpoint:
                     description: endpoint is the URL of the S3 API, such as https://s3.eu-west-1.amazonaws.com.
                     maxLength: 1024
@@ -529,8 +548,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               credentials:
-                description: credentials lists the credentials that the current Job
-                  has, and those that are not yet revoked.
+                description: |-
+                  credentials lists the credentials that the current Job has, and those that are not yet revoked.
+                  This field is internal.
                 items:
                   description: Credential is the access of one Job to one source.
                   properties:
@@ -611,12 +631,6 @@ spec:
                 maxItems: 0
                 minItems: 1
                 type: string
-              heldBy:
-                description: heldBy is the Kubernetes cluster that had written the
-                  newest run when the operation began.
-                maxLength: 8
-                minLength: 1
-                type: string
               items:
                 description: items lists up to 256 of them.
                 items:
@@ -694,7 +708,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               job:
-                description: job describes the current Job.
+                description: |-
+                  job describes the current Job.
+                  This field is internal.
                 properties:
                   interruptions:
                     description: interruptions counts the Jobs of this phase that
@@ -817,6 +833,12 @@ spec:
                   overwriteToken accepts these conflicts as the value of the annotation backup.holdfast.dev/accept-overwrite. It is
                   valid for this object only, and not for a copy that is applied again.
                 maxLength: 32
+                minLength: 1
+                type: string
+              ownerCluster:
+                description: ownerCluster is the Kubernetes cluster that had written
+                  the newest run when the operation began.
+                maxLength: 8
                 minLength: 1
                 type: string
               phase:

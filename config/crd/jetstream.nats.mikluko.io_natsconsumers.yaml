@@ -87,7 +87,7 @@ spec:
                 description: |-
                   adoptionPolicy selects how an existing object is handled. Never leaves it untouched. Adopt requires it, and changes
                   nothing: it blocks if a declared field differs. AdoptOrCreate applies harmless differences, such as a higher limit,
-                  and blocks on all others. Both fill in omitted fields from the server. Under every policy, a resource takes back
+                  and blocks on all others. Both fill in omitted fields from the server. Under every policy, a resource reclaims
                   the object of an earlier resource with its kind, namespace and name. Defaults to Never.
                 enum:
                 - Never
@@ -461,8 +461,9 @@ spec:
             minProperties: 1
             properties:
               applied:
-                description: applied describes the result of the last successful sync.
-                  It distinguishes an edit of a limit from drift.
+                description: |-
+                  applied describes the result of the last successful sync. It distinguishes an edit of a limit from drift.
+                  This field is internal.
                 properties:
                   generation:
                     description: generation is the metadata.generation that was applied.
@@ -552,6 +553,7 @@ spec:
                 description: |-
                   lastBlockedGeneration is the last generation that reported WouldDiscard. A consent that must come with an edit
                   no longer applies to it.
+                  This field is internal.
                 format: int64
                 minimum: 1
                 type: integer
@@ -617,6 +619,7 @@ spec:
                     description: |-
                       checkpoint is the highest sequence number that was recorded. A purge keeps sequence numbers, so a stream that
                       uses them again has lost its messages.
+                      This field is internal.
                     properties:
                       sequence:
                         description: sequence is the sequence number of the last message.
@@ -646,17 +649,20 @@ spec:
                     minLength: 1
                     type: string
                   emptied:
-                    description: emptied is true from when the stream is found to
-                      have started over until it is restored or the loss is accepted.
+                    description: |-
+                      emptied is true from when the stream is found to have started over until it is restored or the loss is accepted.
+                      This field is internal.
                     type: boolean
                   hadMessages:
-                    description: hadMessages is true if the stream has ever stored
-                      a message. Such a stream is recreated only on request.
+                    description: |-
+                      hadMessages is true if the stream has ever stored a message. Such a stream is recreated only on request.
+                      This field is internal.
                     type: boolean
                   immutableFields:
                     description: |-
                       immutableFields names the immutable spec fields whose value on the server is not the default. Admission uses it
                       to validate a field that is added to the spec.
+                      This field is internal.
                     items:
                       maxLength: 32
                       minLength: 1

@@ -27,7 +27,7 @@ rules:
   - {apiGroups: [apps], resources: [daemonsets, deployments, statefulsets], verbs: [get, list, patch]}
   - {apiGroups: [batch], resources: [jobs], verbs: [list]}
   - {apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [get, list]}
-  - {apiGroups: [events.k8s.io], resources: [events], verbs: [list]}
+  - {apiGroups: [garage.rajsingh.info], resources: [garagenodes], verbs: [watch]}
   - {apiGroups: [jetstream.nats.io], resources: [accounts, consumers, keyvalues, objectstores, streams], verbs: [list]}
   - {apiGroups: [monitoring.coreos.com], resources: [prometheusrules, servicemonitors], verbs: [list]}
   - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list]}

@@ -51,7 +51,7 @@ kind: NatsCluster
 metadata:
   name: demo
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 3
   resources:
     limits: {memory: 1Gi}

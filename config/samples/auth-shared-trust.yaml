@@ -31,7 +31,7 @@ metadata:
   namespace: apps
   name: guarded
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 3
   auth:
     trustRef:

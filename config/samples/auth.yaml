@@ -16,7 +16,7 @@ kind: NatsCluster
 metadata:
   name: guarded
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 3
   jetstream:
     volumeClaimTemplate:

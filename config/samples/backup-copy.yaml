@@ -7,5 +7,5 @@ spec:
   source:
     endpoint: https://minio.example.com
     bucket: uploads
-    credentialsSecretName: minio
+    credentialsSecretRef: {name: minio}
   bucketName: uploads

@@ -9,8 +9,8 @@ spec:
       endpoint: http://offsite.default.svc:3900
       region: garage
       bucket: backups
-      credentialsSecretName: offsite
+      credentialsSecretRef: {name: offsite}
     encryption:
-      secretName: backup-password
+      secretRef: {name: backup-password}
   # The owner ID, namespace and name of the schedule.
   path: default/default/nightly

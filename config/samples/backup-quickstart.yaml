@@ -18,9 +18,9 @@ spec:
       endpoint: http://offsite.default.svc:3900
       region: garage
       bucket: backups
-      credentialsSecretName: offsite
+      credentialsSecretRef: {name: offsite}
     encryption:
-      secretName: backup-password
+      secretRef: {name: backup-password}
   retention:
     keepLast: 7
     keepDays: 30

@@ -19,8 +19,8 @@ spec:
       endpoint: https://s3.example.com
       region: eu-central-1
       bucket: backups
-      credentialsSecretName: offsite-credentials
-    encryption: {secretName: offsite-password}
+      credentialsSecretRef: {name: offsite-credentials}
+    encryption: {secretRef: {name: offsite-password}}
   retention: {keepLast: 7, keepDays: 30}
   verification: {samplePercent: 10}
 ---

@@ -5,7 +5,7 @@ kind: NatsCluster
 metadata:
   name: secure
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 3
   tls:
     secretRef: {name: secure-server}
@@ -26,4 +26,4 @@ spec:
   tls:
     ca:
       secretKeyRef: {name: secure-server}
-    clientCertificate: {secretName: orders-client}
+    clientCertificate: {secretRef: {name: orders-client}}

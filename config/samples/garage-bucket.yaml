@@ -23,7 +23,7 @@ metadata:
   name: publisher
 spec:
   clusterRef: {name: garage}
-  rotation: {revision: "1", overlapSeconds: 86400}
+  rotation: {revision: "1", overlap: 24h}
   secretTemplate:  # These names suit envFrom.
     accessKeyIdKey: AWS_ACCESS_KEY_ID
     secretAccessKeyKey: AWS_SECRET_ACCESS_KEY

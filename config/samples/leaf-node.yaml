@@ -22,7 +22,7 @@ kind: NatsCluster
 metadata:
   name: edge
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 1
   jetstream:
     domain: edge

@@ -5,7 +5,7 @@ kind: NatsCluster
 metadata:
   name: central
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 1
   leafnodes: {}
   staticAuth:
@@ -31,7 +31,7 @@ kind: NatsCluster
 metadata:
   name: branch
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 1
   leafRemotes:
     - connectionRef: {name: central}

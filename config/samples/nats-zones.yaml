@@ -4,7 +4,7 @@ kind: NatsCluster
 metadata:
   name: zoned
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 5
   zones:
     nodeLabel: topology.kubernetes.io/zone

@@ -14,7 +14,7 @@ metadata:
     kustomize.toolkit.fluxcd.io/prune: disabled
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 3
   resources:
     requests: {cpu: 250m, memory: 1Gi}
@@ -129,6 +129,6 @@ spec:
       endpoint: https://s3.example.com
       region: eu-central-1
       bucket: backups
-      credentialsSecretName: offsite
-    encryption: {secretName: backup-password}
+      credentialsSecretRef: {name: offsite}
+    encryption: {secretRef: {name: backup-password}}
   retention: {keepLast: 7, keepDays: 30}

@@ -5,7 +5,7 @@ kind: NatsCluster
 metadata:
   name: relay
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 3
   routes:
     tls:

@@ -4,7 +4,7 @@ kind: NatsCluster
 metadata:
   name: tagged
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 3
   jetstream: {}
   serverTags:

@@ -5,7 +5,7 @@ kind: NatsCluster
 metadata:
   name: devices
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 3
   jetstream:
     volumeClaimTemplate:

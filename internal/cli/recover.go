@@ -56,7 +56,7 @@ If it is interrupted, run it again. Exits with 2 if anything is not restored.`,
 	flags.StringVarP(&files.Kustomize, "kustomize", "k", "", "Kustomization directory")
 	flags.BoolVarP(&files.Recursive, "recursive", "R", false, "Read the directories in -f recursively")
 	flags.StringVar(&r.Previous, "previous-cluster", "", "ID of the Kubernetes cluster that this one replaces")
-	flags.BoolVar(&r.Rehearsal, "rehearsal", false, "Take nothing over, and apply neither schedules nor applications")
+	flags.BoolVar(&r.Rehearsal, "rehearsal", false, "Reclaim nothing, and apply neither schedules nor applications")
 	flags.StringVar(&r.Copies, "copies", "", "For items that vanished or shrank: BeforeLoss or Newest")
 	flags.StringToStringVar(&r.Runs, "run", nil, "Restore the data of this run: NAMESPACE/SCHEDULE=RUN")
 	flags.StringToStringVar(&r.Identities, "identities", nil, "Like --run, for the identities. RUN can be none")

@@ -35,7 +35,7 @@ func (a *app) takeoverCommand() *cobra.Command {
 		Short:   "Move a running Garage or NATS installation to Holdfast",
 		RunE:    func(command *cobra.Command, _ []string) error { return command.Help() },
 	}
-	command.AddCommand(a.takeoverOperatorCommand(), a.takeoverHelmCommand(), a.takeoverNATSCommand())
+	command.AddCommand(a.takeoverOperatorCommand(), a.takeoverGarageHelmCommand(), a.takeoverNATSHelmCommand())
 	return command
 }
 
@@ -56,21 +56,21 @@ install Holdfast until the command asks for it. Until then, --rollback returns t
 	})
 }
 
-func (a *app) takeoverHelmCommand() *cobra.Command {
+func (a *app) takeoverGarageHelmCommand() *cobra.Command {
 	return a.takeoverSource(&cobra.Command{
-		Use:   "helm RELEASE",
+		Use:   "garage-helm RELEASE",
 		Args:  cobra.ExactArgs(1),
 		Short: "Take over a release of Garage's Helm chart",
 		Long: `Turn a release of Garage's Helm chart into a GarageCluster with the same nodes, PVCs and Service. The operator
 replaces the Pods one at a time.`,
-		Example: `  kubectl holdfast takeover helm garage -n garage
-  kubectl holdfast takeover helm garage -n garage --apply`,
+		Example: `  kubectl holdfast takeover garage-helm garage -n garage
+  kubectl holdfast takeover garage-helm garage -n garage --apply`,
 	}, garageGuide, func(s *kube.Session, args []string) takeover.Source {
 		return helmchart.Source{Session: s, CLI: helmchart.Exec(s), Release: args[0]}
 	})
 }
 
-func (a *app) takeoverNATSCommand() *cobra.Command {
+func (a *app) takeoverNATSHelmCommand() *cobra.Command {
 	var credentials string
 	command := a.takeoverSource(&cobra.Command{
 		Use:   "nats-helm RELEASE",

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	natsImage = "docker.io/library/nats:2.15.3"
+	natsImage = "docker.io/library/nats:2.15.4"
 	// grace is the node monitor grace period.
 	grace = 6 * time.Second
 )
@@ -99,7 +99,7 @@ func TestTwoClusters(t *testing.T) {
 			t.Errorf("the logs lack the ready message:\n%s", logs)
 		}
 		if out := kubectl(t, big, "", "exec", "daemonset/nats", "--", "/nats-server",
-			"--version"); !strings.Contains(out, "2.15.3") {
+			"--version"); !strings.Contains(out, "2.15.4") {
 			t.Errorf("exec printed %q", out)
 		}
 	})

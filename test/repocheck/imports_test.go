@@ -9,39 +9,62 @@ import (
 	"testing"
 )
 
-// Below internal/garage/cluster, no package imports its parent, and no two directories import each other, directly or
-// through others. A package that two directories need therefore lives beside them, and not inside one of them.
-func TestGarageClusterImportsPointOneWay(t *testing.T) {
-	edges := map[string][]string{}
-	for _, found := range importsWithin(t, "internal/garage/cluster/") {
-		from, to := siblings(found.from, found.to)
-		switch {
-		case from == "":
-			continue // a package may import its children
-		case to == "":
-			t.Errorf("%s imports its parent %s", found.file, found.to)
-		case !slices.Contains(edges[from], to):
-			edges[from] = append(edges[from], to)
-		}
-	}
-
-	expectNoCycle(t, edges)
+// floors lists the top directories of each cluster operator. A directory may import only those that follow it.
+var floors = map[string][]string{
+	"internal/garage/cluster/": {
+		"controller", "status", "operation", "workload", "replication", "member", "credentials",
+		"health", "layout", "arbiter", "step", "observe", "backing", "render", "hostpath",
+	},
+	"internal/nats/cluster/": {
+		"controller", "status", "operation", "workload", "member", "replication", "credentials",
+		"reload", "disruption", "step", "observe", "render",
+	},
 }
 
 func TestClusterOperatorsFollowTheFloorPlan(t *testing.T) {
-	for _, base := range []string{"internal/garage/cluster/", "internal/nats/cluster/"} {
+	for base, order := range floors {
 		for _, found := range importsWithin(t, base) {
 			from, _, _ := strings.Cut(found.from, "/")
 			to, _, _ := strings.Cut(found.to, "/")
 			switch {
-			case to == "controller":
-				t.Errorf("%s imports the controller", found.file)
-			case to == "status" && from != "controller":
-				t.Errorf("%s imports status, which only the controller may import", found.file)
-			case from == "replication" && to == "operation":
-				t.Errorf("%s imports %s, but replication must not depend on an operation", found.file, found.to)
+			case !slices.Contains(order, from):
+				t.Errorf("%s is in %s, which has no floor", found.file, from)
+			case !slices.Contains(order, to):
+				t.Errorf("%s imports %s, which has no floor", found.file, to)
+			case slices.Index(order, to) < slices.Index(order, from):
+				t.Errorf("%s imports %s, but %s is above %s", found.file, found.to, to, from)
 			}
 		}
+	}
+}
+
+func TestArchitectureListsTheFloors(t *testing.T) {
+	for base, order := range floors {
+		want := "| `" + strings.Join(order, "`, `") + "` |"
+		if !strings.Contains(read(t, "docs/architecture.md"), want) {
+			t.Errorf("docs/architecture.md lacks the floors of %s: %s", base, want)
+		}
+	}
+}
+
+// In a cluster operator, no package imports its parent, and no two directories import each other, directly or through
+// others. A package that two directories need therefore lives beside them, and not inside one of them.
+func TestClusterImportsPointOneWay(t *testing.T) {
+	for base := range floors {
+		edges := map[string][]string{}
+		for _, found := range importsWithin(t, base) {
+			from, to := siblings(base+found.from, base+found.to)
+			switch {
+			case from == "":
+				continue // a package may import its children
+			case to == "":
+				t.Errorf("%s imports its parent %s", found.file, found.to)
+			case !slices.Contains(edges[from], to):
+				edges[from] = append(edges[from], to)
+			}
+		}
+
+		expectNoCycle(t, edges)
 	}
 }
 

@@ -104,6 +104,7 @@ var (
 
 var natsSteps = map[string]coverage{
 	"observeServers":        {by: "r.Servers"},
+	"awaitNewerOperator":    mayBlock,
 	"guardDeletion":         {by: "r.Deletion"},
 	"startScaledServers":    {by: "r.Started"},
 	"syncAccounts":          {by: "r.Accounts"},

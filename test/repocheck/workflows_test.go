@@ -18,12 +18,13 @@ var (
 	goCommand   = regexp.MustCompile(`\b(go|make) |\.ci/run`)
 )
 
-// requiredGo returns the oldest Go that builds every module, such as "1.26.8".
+// requiredGo returns the oldest Go that builds every module, such as "1.26.8". It omits the tools that name a
+// toolchain, because the toolbox downloads that.
 func requiredGo(t *testing.T) string {
 	t.Helper()
 	var versions []string
 	for _, name := range files(t) {
-		if path.Base(name) == "go.mod" {
+		if path.Base(name) == "go.mod" && !strings.Contains(read(t, name), "\ntoolchain ") {
 			versions = append(versions, "go"+goDirective.FindStringSubmatch(read(t, name))[1])
 		}
 	}

@@ -21,10 +21,14 @@ const annotationIntro = "<!-- Generated from doc comments by `make generate`. Do
 You set an annotation to request an operation, to accept a loss or to override a check. When an operation needs one,
 its [wait](waits.md) has the complete command. [Destructive actions](destructive-actions.md) lists the losses.
 
-* A name that starts with **accept** accepts a loss. So do keep-replica, which discards the other replicas, removing
-  downgraded-from from a PVC, and two names from garage-operator: acknowledge-lost-source and allow-missing-data.
-* A name that starts with **force** overrides a check, which can also lose data. On a NatsCluster, force-delete needs
-  no value. On a NatsAccount, it needs the account's name.
+* A name that starts with **accept** permits a loss.
+* A name that starts with **dismiss** ends the report of a loss that has already happened.
+* A name that starts with **force** overrides a check.
+* Other names request an operation.
+* Names that other operators' manifests use are kept. Of those, force-delete, force-step, acknowledge-lost-source,
+  allow-missing-data, skip-dead-nodes, revert-layout and purge-cluster-layout also permit a loss.
+* **Only the values below permit a loss.** Any other value has no effect. It is reported in the wait for that consent,
+  or when the request is rejected. In a list, each entry counts by itself.
 * **To cancel, remove the annotation.** If the operator has already removed it and the operation is still pending,
   **set it to "cancel"**. That applies to replace-server, repair-server and scrub-command. Neither undoes what has
   happened. A replication factor migration keeps garage-operator's purge-cluster-layout-abort.
@@ -35,7 +39,8 @@ its [wait](waits.md) has the complete command. [Destructive actions](destructive
 const recordIntro = `
 ## Annotations that Holdfast records
 
-Change or remove one of these only if a status message tells you to. For node-local pools, the Garage operator
+These are [internal](stability.md), and can change in any release.
+Change or remove one only if a status message tells you to. For node-local pools, the Garage operator
 also records each member's node ID and HostPath claim on its Kubernetes Node, under keys that start with
 ` + "`garage.rajsingh.info/gc-`.\n"
 

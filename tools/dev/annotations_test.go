@@ -24,6 +24,7 @@ func TestEveryAnnotationIsInTheReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	otherKey := regexp.MustCompile(`(?i)label|finalizer|gate|taint|prefix|^metadata|^restor(ing|ed)Key$|^neverReady$`)
+	consentVerb := regexp.MustCompile(`^(accept|dismiss|force)-`)
 
 	for _, key := range declaredKeys(t) {
 		if !key.isAnnotation() && otherKey.MatchString(key.constant) {
@@ -36,10 +37,23 @@ func TestEveryAnnotationIsInTheReference(t *testing.T) {
 			t.Errorf("%s of %s has no doc comment", key.constant, key.dir)
 		}
 
-		isConsent := strings.HasPrefix(key.name, "accept-") || strings.HasPrefix(key.name, "force-")
+		isConsent := consentVerb.MatchString(key.name)
 		if (isConsent || key.isSetByUsers()) && (key.usage["On"] == "" || key.usage["Value"] == "") {
 			t.Errorf("the doc comment of %s in %s must list On and Value", key.constant, key.dir)
 		}
+	}
+}
+
+func TestNoTwoAnnotationsThatUsersSetShareAName(t *testing.T) {
+	prefixes := map[string]string{}
+	for _, key := range declaredKeys(t) {
+		if !key.isSetByUsers() {
+			continue
+		}
+		if other, taken := prefixes[key.name]; taken {
+			t.Errorf("%s exists under both %s and %s", key.name, other, key.prefix)
+		}
+		prefixes[key.name] = key.prefix
 	}
 }
 
@@ -48,7 +62,7 @@ func TestAnnotationsUseOneVocabulary(t *testing.T) {
 		"acknowledge-lost-source", "allow-missing-data", "purge-cluster-layout-abort", "skip-dead-nodes",
 	}
 	otherVerb := regexp.MustCompile(`\b(abort|ack|acknowledge|allow|approve|bypass|cancel|confirm|discard|ignore|` +
-		`override|permit|skip)\b|\btrust-|-(accept|force)\b`)
+		`override|permit|skip)\b|\btrust-|-(accept|dismiss|force)\b`)
 
 	for _, key := range declaredKeys(t) {
 		isInherited := key.prefix == "garage.rajsingh.info" && slices.Contains(fromGarageOperator, key.name)

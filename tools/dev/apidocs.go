@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -50,8 +51,32 @@ func tidyReference(page string) string {
 		" <br />", "<br />", "<br />", " ",
 	).Replace(page)
 
+	page = regexp.MustCompile(`(?m)(^\|.*\n)+`).ReplaceAllStringFunc(page, separateInternalFields)
+
 	// A placeholder such as <name> would be hidden as an HTML tag.
 	page = regexp.MustCompile(`<([\w -]+)>`).ReplaceAllString(page, "&lt;$1&gt;")
 	page = regexp.MustCompile(`\n{3,}`).ReplaceAllString(page, "\n\n")
 	return "<!-- Generated from api/ by `make generate`. Do not edit. -->\n\n" + strings.TrimSpace(page) + "\n"
+}
+
+// internalMark is the sentence in a doc comment that declares a field internal.
+const internalMark = " This field is internal."
+
+// separateInternalFields moves the internal fields of a Markdown table to a second table.
+func separateInternalFields(table string) string {
+	var stable, internal []string
+	for row := range strings.Lines(table) {
+		if strings.Contains(row, internalMark) {
+			internal = append(internal, strings.Replace(row, internalMark, "", 1))
+		} else {
+			stable = append(stable, row)
+		}
+	}
+	if len(internal) == 0 {
+		return table
+	}
+
+	const headerRows = 2
+	caption := []string{"\n**Internal fields.** These and their contents [can change in any release](stability.md).\n\n"}
+	return strings.Join(slices.Concat(stable, caption, stable[:headerRows], internal), "")
 }

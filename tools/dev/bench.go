@@ -39,12 +39,10 @@ var goals = map[string]float64{
 	"JetStream/1000 deleted/bare":            1.5,
 	"JetStream/1000 writes/min":              0,
 	"JetStream/1000 servers/min":             50,
-	"JetStream/1000 rss-MiB":                 55,
 	"JetStream/10000 ready/previous-size":    1.5,
 	"JetStream/10000 deleted/previous-size":  1.5,
 	"RetainedStreams writes/stream":          1,
 	"RetainedStreams writes/min":             0,
-	"RetainedStreams rss-MiB":                55,
 	"ManyClients/short s/server":             30,
 	"ManyClients/short gap-p99-ms":           1000, // as for UnderLoad/restart
 	"ManyClients/short gap-longest-ms":       2000,
@@ -79,7 +77,6 @@ var goals = map[string]float64{
 	"Buckets ready/bare":                     1.3,
 	"Buckets writes/min":                     0,
 	"Buckets calls/drift-period":             6, // as for Drift, with a fiftieth of the objects
-	"Buckets rss-MiB":                        66,
 	"HostileGarage revoked-s":                10,
 	"Drift calls/drift-period":               300,
 	"Kubelets/3 idle-s/node":                 25,

@@ -90,7 +90,7 @@ func (d *demo) runOnCluster(ctx context.Context) error {
 		}
 		group.Go(func() error {
 			containerd = d.findPackagedContainerd(groupCtx)
-			return d.prepareTools(groupCtx, toolbox.Kubernetes, "etcd", "runc", "cni", "coredns", "helm")
+			return d.prepareTools(groupCtx, d.tools()...)
 		})
 		return d.runGo(groupCtx, "test/e2e", "build", stripSymbols, "-o", program, "./cmd/demo")
 	})
@@ -108,6 +108,15 @@ func (d *demo) runOnCluster(ctx context.Context) error {
 		d.printf("Trying again with containerd compiled from source.")
 	}
 	return d.runProgram(ctx, program)
+}
+
+// tools returns the tools to prepare while the demo compiles. The warnings about any other tool reach only the log.
+func (d *demo) tools() []string {
+	tools := []string{toolbox.Kubernetes, "etcd", "runc", "cni", "coredns", "helm"}
+	if d.system == "garage" || d.system == "rook" {
+		return tools
+	}
+	return append(tools, toolbox.NATSServer(toolbox.Newest(toolbox.NATSServers)))
 }
 
 func (d *demo) runProgram(ctx context.Context, program string, env ...string) error {

@@ -101,7 +101,13 @@ func checkUserNamespaces(ctx context.Context) error {
 
 // integrationEnv prepares the programs that integration tests start, and returns the variables that locate them.
 func (r *repo) integrationEnv(ctx context.Context, s servers) ([]string, error) {
-	var err error
+	last := len(s.nats) - 1
+	newest, err := r.box.NATSVersion(ctx, s.nats[last].version)
+	if err != nil {
+		return nil, err
+	}
+	s.nats = slices.Concat(s.nats[:last], natsServers([]string{newest}))
+
 	program := func(tool, name string) (path string) {
 		if err == nil {
 			path, err = r.box.Program(ctx, tool, name)
@@ -124,7 +130,7 @@ func (r *repo) integrationEnv(ctx context.Context, s servers) ([]string, error) 
 
 	env := []string{
 		"HOLDFAST_NATS_SERVERS=" + list(s.nats, "nats-server"),
-		"HOLDFAST_NATS_SERVER=" + program(s.nats[len(s.nats)-1].tool, "nats-server"),
+		"HOLDFAST_NATS_SERVER=" + program(s.nats[last].tool, "nats-server"),
 		"HOLDFAST_GARAGE_SERVERS=" + list(s.garage, "garage"),
 		"HOLDFAST_GARAGE_SHORT_DELAY=" + testGarage,
 	}

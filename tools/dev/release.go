@@ -38,7 +38,7 @@ var operators = []operator{
 	{
 		system: "garage", minKubernetes: "1.25.0",
 		controllers: []controller{
-			{binary: "garage-operator", valuesKey: "operator"},
+			{binary: "garage-operator", valuesKey: "controller"},
 		},
 		managedCRDs: []string{"garageclusters.garage.rajsingh.info", "garagenodes.garage.rajsingh.info"},
 	},

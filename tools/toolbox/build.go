@@ -41,17 +41,46 @@ func (b *Box) build(ctx context.Context, tool Tool, dir string) error {
 func (b *Box) buildGo(ctx context.Context, tool Tool, tmp string) error {
 	for _, program := range slices.Sorted(maps.Keys(tool.Programs)) {
 		args := append([]string{"build", "-mod=readonly", "-buildvcs=false"}, buildFlags(tool)...)
-		cmd := exec.CommandContext(ctx, "go", append(args, "-o", filepath.Join(tmp, program), tool.Programs[program])...)
-		cmd.Dir = filepath.Join(b.Root, tool.SourceDir())
-		cmd.Env = append(os.Environ(), "GOWORK=off", "CGO_ENABLED=0")
-		if tool.CGO {
-			cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
-		}
+		cmd := b.goCommand(ctx, tool, append(args, "-o", filepath.Join(tmp, program), tool.Programs[program])...)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("building %s of tools/%s: %w\n%s", program, tool.Name, err, tail(out))
 		}
 	}
 	return nil
+}
+
+// goCommand returns a go command that runs in the tool's module.
+func (b *Box) goCommand(ctx context.Context, tool Tool, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "go", args...)
+	cmd.Dir = filepath.Join(b.Root, tool.SourceDir())
+	cmd.Env = append(os.Environ(), "GOWORK=off", "CGO_ENABLED=0")
+	if tool.CGO {
+		cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
+	}
+	if tool.Fallback != "" {
+		cmd.Env = append(cmd.Env, "GOTOOLCHAIN=auto")
+	}
+	return cmd
+}
+
+// needsFallback downloads the Go toolchain of a tool that has a fallback, and reports whether that failed. It announces
+// a failure once, and does not try again, so that one run uses one version.
+func (b *Box) needsFallback(ctx context.Context, tool Tool) bool {
+	if tool.Fallback == "" {
+		return false
+	}
+	if _, failed := b.replaced.Load(tool.Name); failed {
+		return true
+	}
+	out, err := b.goCommand(ctx, tool, "version").CombinedOutput()
+	if err == nil || ctx.Err() != nil {
+		return false
+	}
+
+	b.replaced.Store(tool.Name, true)
+	fmt.Fprintf(b.Warnings, "warning: using %s in place of %s, whose Go toolchain could not be downloaded:\n%s",
+		tool.Fallback, tool.Name, tail(out))
+	return true
 }
 
 func buildFlags(tool Tool) []string {

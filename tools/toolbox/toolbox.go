@@ -32,9 +32,13 @@ type Box struct {
 	Conda string
 	// Progress receives a line when a tool's preparation starts and ends.
 	Progress io.Writer
+	// Warnings receives what the user must see even if Progress goes to a log.
+	Warnings io.Writer
 
 	kubernetes string
 	hint       sync.Once
+	// replaced has the names of the tools whose fallback is in use.
+	replaced sync.Map
 }
 
 // New returns the Box for the repository that contains dir, configured from the environment.
@@ -43,7 +47,7 @@ func New(dir string, progress io.Writer) (*Box, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Box{Root: root, Cache: os.Getenv("HOLDFAST_CACHE"), Conda: findConda(), Progress: progress}
+	b := &Box{Root: root, Cache: os.Getenv("HOLDFAST_CACHE"), Conda: findConda(), Progress: progress, Warnings: os.Stderr}
 
 	if b.Cache == "" {
 		base, err := os.UserCacheDir()
@@ -125,7 +129,8 @@ func (b *Box) Check(ctx context.Context, names ...string) error {
 	return EnsureNeeds(ctx, b.Progress, needs...)
 }
 
-// Bin prepares the tool unless it is cached, and returns the directory of its binaries.
+// Bin prepares the tool unless it is cached, and returns the directory of its binaries. See Tool.Fallback for the
+// case in which it returns another tool's.
 func (b *Box) Bin(ctx context.Context, name string) (string, error) {
 	if dir := os.Getenv(ContainerdVariable); name == "containerd" && dir != "" {
 		return dir, nil
@@ -136,6 +141,9 @@ func (b *Box) Bin(ctx context.Context, name string) (string, error) {
 	}
 	dir, err := b.dir(ctx, tool)
 	if err == nil && !isDir(dir) {
+		if b.needsFallback(ctx, tool) {
+			return b.Bin(ctx, tool.Fallback)
+		}
 		err = b.prepare(ctx, tool, dir)
 	}
 	if err != nil {
@@ -150,6 +158,18 @@ func (b *Box) Bin(ctx context.Context, name string) (string, error) {
 func (b *Box) Program(ctx context.Context, tool, program string) (string, error) {
 	dir, err := b.Bin(ctx, tool)
 	return filepath.Join(dir, program), err
+}
+
+// NATSVersion prepares a version of nats-server, and returns the version that runs under that name: the same one, or
+// FallbackNATSServer.
+func (b *Box) NATSVersion(ctx context.Context, version string) (string, error) {
+	if _, err := b.Bin(ctx, NATSServer(version)); err != nil {
+		return "", err
+	}
+	if _, replaced := b.replaced.Load(NATSServer(version)); replaced {
+		return FallbackNATSServer, nil
+	}
+	return version, nil
 }
 
 func (b *Box) prepare(ctx context.Context, tool Tool, dir string) error {

@@ -2,8 +2,10 @@ package toolbox
 
 import (
 	"io"
+	"os"
 	"strings"
 	"testing"
+	"testing/fstest"
 )
 
 func TestToolSelection(t *testing.T) {
@@ -62,4 +64,48 @@ func TestMissingCondaClientNamesTheInstallCommand(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), InstallMicromamba) {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestNATSServerFallsBackWithoutItsToolchain(t *testing.T) {
+	t.Setenv("GOPROXY", "off")
+	var warnings strings.Builder
+	box := &Box{Root: t.TempDir(), Cache: t.TempDir(), Progress: io.Discard, Warnings: &warnings}
+	pinned := Newest(NATSServers)
+	pinnedDir := pinModule(t, box, NATSServer(pinned), "1.999.0")
+	fallbackDir := pinModule(t, box, NATSServer(FallbackNATSServer), "1.26.0")
+
+	expect := func(version, dir string) {
+		t.Helper()
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := box.NATSVersion(t.Context(), pinned); got != version {
+			t.Errorf("NATSVersion() = %q, %v, want %q", got, err, version)
+		}
+		if got, err := box.Bin(t.Context(), NATSServer(pinned)); !strings.HasSuffix(got, dir) {
+			t.Errorf("Bin() = %q, %v, want %q", got, err, dir)
+		}
+	}
+
+	expect(FallbackNATSServer, fallbackDir)
+	box.replaced.Clear()
+	expect(pinned, pinnedDir) // a cached build needs no toolchain
+	if got := warnings.String(); strings.Count(got, "using "+NATSServer(FallbackNATSServer)) != 1 {
+		t.Errorf("warnings = %q, want one about the fallback", got)
+	}
+}
+
+// pinModule writes the go.mod of a tool, and returns the path of its cache entry.
+func pinModule(t *testing.T, box *Box, name, goVersion string) string {
+	t.Helper()
+	tool := Tool{Name: name}
+	source := fstest.MapFS{tool.SourceDir() + "/go.mod": {Data: []byte("module tool\ngo " + goVersion + "\n")}}
+	if err := os.CopyFS(box.Root, source); err != nil {
+		t.Fatal(err)
+	}
+	dir, err := box.dir(t.Context(), tool)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
 }

@@ -27,6 +27,9 @@ type Tool struct {
 	Optimized []string
 	// Vars are string variables set by the Go linker.
 	Vars map[string]string
+	// Fallback is set if the tool's go.mod names a newer Go toolchain than Holdfast needs. The go command downloads
+	// that toolchain for this build only. If the download fails, the tool that Fallback names takes this one's place.
+	Fallback string
 	// Crate is set instead of Programs for a Rust program.
 	Crate *Crate
 	// Needs are the host prerequisites of the source build.
@@ -54,7 +57,11 @@ var PrebuiltKubernetes = []string{"1.25.3", "1.29.4", "1.31.4", "1.33.4", "1.34.
 func KubernetesAt(version string) string { return Kubernetes + "/" + version }
 
 // NATSServers lists the nats-server versions under test, oldest first.
-var NATSServers = []string{"2.15.2", "2.15.3"}
+var NATSServers = []string{"2.15.2", "2.15.4"}
+
+// FallbackNATSServer is the last nats-server version that builds with Go 1.26. Where Go 1.27 cannot be downloaded, it
+// runs under the name and the image tag of the newest version.
+const FallbackNATSServer = "2.15.3"
 
 // OlderNATSServers lists the versions that only the JetStream controller supports, oldest first. Only the full tier
 // builds them.
@@ -108,11 +115,15 @@ func Tools() []Tool {
 		tools = append(tools, Tool{Name: KubernetesAt(version), Conda: prebuilt})
 	}
 
-	for _, version := range slices.Concat(OlderNATSServers, NATSServers) {
-		tools = append(tools, Tool{
+	for _, version := range slices.Concat(OlderNATSServers, NATSServers, []string{FallbackNATSServer}) {
+		tool := Tool{
 			Name:     NATSServer(version),
 			Programs: map[string]string{"nats-server": "github.com/nats-io/nats-server/v2"},
-		})
+		}
+		if version == Newest(NATSServers) {
+			tool.Fallback = NATSServer(FallbackNATSServer)
+		}
+		tools = append(tools, tool)
 	}
 
 	for _, version := range GarageServers {

@@ -100,20 +100,14 @@ type S3Bucket struct {
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[0-9A-Za-z][-_.0-9A-Za-z]*$`
 	Bucket string `json:"bucket,omitempty"`
-	// credentialsSecretName names a Secret in this namespace with the keys access-key-id and secret-access-key, or
+	// credentialsSecretRef names a Secret in this namespace with the keys access-key-id and secret-access-key, or
 	// AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the Jobs use the AWS role of spec.job.serviceAccountName.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
-	CredentialsSecretName string `json:"credentialsSecretName,omitempty"`
-	// caSecretName names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
+	CredentialsSecretRef common.SecretReference `json:"credentialsSecretRef,omitzero"`
+	// caSecretRef names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
 	// public root certificates.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
-	CASecretName string `json:"caSecretName,omitempty"`
+	CASecretRef common.SecretReference `json:"caSecretRef,omitzero"`
 	// proxy is the URL of an HTTP proxy for this endpoint, such as http://proxy.example.com:3128. It cannot have a login.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
@@ -137,21 +131,18 @@ type VolumeDestination struct {
 
 // Encryption selects the password of a destination. Backups cannot be restored without it.
 type Encryption struct {
-	// secretName names a Secret in this namespace with the key password.
+	// secretRef names a Secret in this namespace with the key password.
 	// +required
-	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
-	SecretName string `json:"secretName,omitempty"`
+	SecretRef common.SecretReference `json:"secretRef,omitzero"`
 }
 
 // JobTemplate configures the Jobs of a backup or a restore.
 type JobTemplate struct {
-	// timeoutMinutes ends a Job that takes longer, and limits the lifetime of its credentials. Defaults to 360.
+	// timeout ends a Job that takes longer, and limits the lifetime of its credentials. It is from 1m to 168h, and
+	// defaults to 6h.
 	// +optional
-	// +kubebuilder:validation:Minimum=1
-	// +kubebuilder:validation:Maximum=10080
-	TimeoutMinutes int32 `json:"timeoutMinutes,omitempty"`
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1m') && duration(self) <= duration('168h')",message="must be from 1m to 168h"
+	Timeout common.WholeDuration `json:"timeout,omitempty"`
 	// workers is the number of streams and buckets that a Job processes in parallel. Defaults to 4.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
@@ -276,18 +267,20 @@ type OperationStatus struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	Runs []Run `json:"runs,omitempty"`
-	// heldBy is the Kubernetes cluster that had written the newest run when the operation began.
+	// ownerCluster is the Kubernetes cluster that had written the newest run when the operation began.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=8
-	HeldBy string `json:"heldBy,omitempty"`
+	OwnerCluster string `json:"ownerCluster,omitempty"`
 	// failure is why the operation failed.
 	// +optional
 	Failure Failure `json:"failure,omitzero"`
 	// job describes the current Job.
+	// This field is internal.
 	// +optional
 	Job JobStatus `json:"job,omitzero"`
 	// credentials lists the credentials that the current Job has, and those that are not yet revoked.
+	// This field is internal.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=256
@@ -411,11 +404,11 @@ type HeldCopy struct {
 	// +required
 	// +kubebuilder:validation:Enum=BeforeLoss;LastComplete;Locked
 	Reason string `json:"reason,omitempty"`
-	// releaseToken gives up the copy if it is in the schedule's annotation backup.holdfast.dev/accept-copy-loss.
+	// lossToken gives up the copy if it is in the schedule's annotation backup.holdfast.dev/accept-copy-loss.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=32
-	ReleaseToken string `json:"releaseToken,omitempty"`
+	LossToken string `json:"lossToken,omitempty"`
 }
 
 // Run is one backup at the destination.

@@ -19,12 +19,12 @@ const (
 	//   - On: ServiceAccount
 	//   - Value: "true"
 	AnnotationRunsJobs = "backup.holdfast.dev/runs-jobs"
-	// AnnotationAdoptRuns puts the runs that other schedules have so far written to the folder under this schedule's
-	// retention rules.
+	// AnnotationAcceptRunAdoption puts the runs that other schedules have so far written to the folder under this
+	// schedule's retention rules.
 	//   - On: HoldfastBackupSchedule
 	//   - Value: The value in the Pruned condition
 	//   - Cancel: Remove it before the next backup prunes
-	AnnotationAdoptRuns = "backup.holdfast.dev/adopt-runs"
+	AnnotationAcceptRunAdoption = "backup.holdfast.dev/accept-run-adoption"
 	// AnnotationAcceptCopyLoss gives up held copies. The next backup prunes them.
 	//   - On: HoldfastBackupSchedule
 	//   - Value: Comma-separated tokens from status.held

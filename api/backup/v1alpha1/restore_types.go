@@ -1,6 +1,10 @@
 package v1alpha1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+)
 
 // HoldfastRestore restores streams and buckets from backups. It overwrites nothing until you acknowledge the conflicts
 // that it reports.
@@ -159,12 +163,10 @@ type HoldfastRestoreStatus struct {
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=256
 	Folders []string `json:"folders,omitempty"`
-	// contentsSecretName names the Secret in which the restore keeps the list of all copies. After a dry run it also has
+	// contentsSecretRef names the Secret in which the restore keeps the list of all copies. After a dry run it also has
 	// the backup's identities, for kubectl holdfast recover. It is deleted with the restore.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=63
-	ContentsSecretName string `json:"contentsSecretName,omitempty"`
+	ContentsSecretRef common.SecretReference `json:"contentsSecretRef,omitzero"`
 }
 
 // ConflictStatus has what a restore or a copy needs consent for.

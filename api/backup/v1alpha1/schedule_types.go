@@ -139,13 +139,10 @@ type Retention struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=36500
 	KeepDays int32 `json:"keepDays,omitempty"`
-	// credentialsSecretName names a Secret with other S3 credentials for pruning, so that those of the destination need no
+	// credentialsSecretRef names a Secret with other S3 credentials for pruning, so that those of the destination need no
 	// permission to delete.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
-	CredentialsSecretName string `json:"credentialsSecretName,omitempty"`
+	CredentialsSecretRef common.SecretReference `json:"credentialsSecretRef,omitzero"`
 }
 
 // Verification configures the check after each backup. Everything new is always read back.

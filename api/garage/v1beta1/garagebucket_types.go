@@ -56,8 +56,8 @@ type GarageBucketSpec struct {
 	ClusterRef ObjectReference `json:"clusterRef,omitzero"`
 	// bucketId adopts an existing bucket instead of creating one. Outside the GarageCluster's namespace, a
 	// GarageReferenceGrant must name this ID. It can change only to status.bucketId. An adoption is blocked if the spec
-	// would overwrite the bucket's settings or expire its objects. A GarageBucket that is created again takes back its
-	// own bucket without this field or a grant. If this bucket is lost, it takes back a restored copy with a new ID.
+	// would overwrite the bucket's settings or expire its objects. A GarageBucket that is created again reclaims its
+	// own bucket without this field or a grant. If this bucket is lost, it reclaims a restored copy with a new ID.
 	// +optional
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
@@ -242,12 +242,12 @@ type GarageBucketStatus struct {
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	BucketID string `json:"bucketId,omitempty"`
-	// holder is the start of the UID of the GarageBucket that this status describes. A status that was restored from a
+	// ownerUid is the start of the UID of the GarageBucket that this status describes. A status that was restored from a
 	// backup has another, and is rebuilt from Garage.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=8
-	Holder string `json:"holder,omitempty"`
+	OwnerUID string `json:"ownerUid,omitempty"`
 	// createdAt is when the bucket was created.
 	// +optional
 	CreatedAt *metav1.Time `json:"createdAt,omitempty"`
@@ -294,6 +294,7 @@ type GarageBucketStatus struct {
 	// +kubebuilder:validation:MaxItems=256
 	LifecycleRules []LifecycleRuleState `json:"lifecycleRules,omitempty"`
 	// managedGlobalAliases lists the aliases that the operator removes when they leave the spec.
+	// This field is internal.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
@@ -301,14 +302,16 @@ type GarageBucketStatus struct {
 	// +kubebuilder:validation:items:MaxLength=63
 	ManagedGlobalAliases []string `json:"managedGlobalAliases,omitempty"`
 	// managedSettings lists which of quotas, website, cors and lifecycle the operator clears when they leave the spec.
+	// This field is internal.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=4
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=16
 	ManagedSettings []string `json:"managedSettings,omitempty"`
-	// blockedSettings lists the settings that would have discarded something when the GarageBucket took its bucket back,
+	// blockedSettings lists the settings that would have discarded something when the GarageBucket reclaimed its bucket,
 	// each with a digest of its value in the spec. The operator applies such a setting only after it is edited.
+	// This field is internal.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=4

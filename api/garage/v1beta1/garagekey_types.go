@@ -1,6 +1,10 @@
 package v1beta1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+)
 
 // GarageKey is an S3 access key in a Garage cluster, and the Secret that contains it.
 // +kubebuilder:object:root=true
@@ -161,11 +165,10 @@ type KeyRotation struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Revision string `json:"revision,omitempty"`
-	// overlapSeconds is how long the previous credentials stay valid after the Secret is updated. Defaults to 3600. A
-	// running overlap can be shortened, but not extended. With 0, they stop working before the Secret is updated.
+	// overlap is how long the previous credentials stay valid after the Secret is updated. Defaults to 1h. A running
+	// overlap can be shortened, but not extended. With 0s, they stop working before the Secret is updated.
 	// +optional
-	// +kubebuilder:validation:Minimum=0
-	OverlapSeconds *int32 `json:"overlapSeconds,omitempty"`
+	Overlap common.WholeDuration `json:"overlap,omitempty"`
 }
 
 // KeySecretTemplate customizes the Secret of a GarageKey. All data keys must be distinct.
@@ -268,13 +271,14 @@ type GarageKeyStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	AccessKeyID string `json:"accessKeyId,omitempty"`
-	// holder is the start of the UID of the GarageKey that this status describes. A status that was restored from a
+	// ownerUid is the start of the UID of the GarageKey that this status describes. A status that was restored from a
 	// backup has another, and is rebuilt from Garage.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=8
-	Holder string `json:"holder,omitempty"`
-	// reclaimedAt is when the GarageKey took back an existing key.
+	OwnerUID string `json:"ownerUid,omitempty"`
+	// reclaimedAt is when the GarageKey reclaimed an existing key.
+	// This field is internal.
 	// +optional
 	ReclaimedAt *metav1.Time `json:"reclaimedAt,omitempty"`
 	// createdAt is when the key was created in Garage.
@@ -295,11 +299,13 @@ type GarageKeyStatus struct {
 	// +kubebuilder:validation:MaxItems=256
 	Buckets []BucketAccess `json:"buckets,omitempty"`
 	// managedGrants lists the permissions and local aliases that the operator revokes when they are no longer declared.
+	// This field is internal.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=8192
 	ManagedGrants []BucketAccess `json:"managedGrants,omitempty"`
 	// sharedBucketIds lists the buckets in a tenant's managedGrants that are not its own. They are revoked first.
+	// This field is internal.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=8192
@@ -307,9 +313,11 @@ type GarageKeyStatus struct {
 	// +kubebuilder:validation:items:MaxLength=64
 	SharedBucketIDs []string `json:"sharedBucketIds,omitempty"`
 	// managedCreateBucket reports whether the operator revokes createBucket when it is no longer declared.
+	// This field is internal.
 	// +optional
 	ManagedCreateBucket bool `json:"managedCreateBucket,omitempty"`
 	// managedExpiry reports whether the operator removes the key's expiry when expiresAt leaves the spec.
+	// This field is internal.
 	// +optional
 	ManagedExpiry bool `json:"managedExpiry,omitempty"`
 	// rotationRevision is the spec.rotation.revision of the current credentials.

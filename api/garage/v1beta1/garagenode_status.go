@@ -25,6 +25,7 @@ type GarageNodeStatus struct {
 	// +optional
 	Phase v1beta2.Phase `json:"phase,omitempty"`
 	// joining is true until a new node has had its first layout role, and absent afterwards.
+	// This field is internal.
 	// +optional
 	Joining *bool `json:"joining,omitempty"`
 	// nodeId is the Garage node ID, 64 hexadecimal digits. It is recorded before the node gets its first layout role
@@ -48,21 +49,26 @@ type GarageNodeStatus struct {
 	InLayout *bool `json:"inLayout,omitempty"`
 	// everInLayout is set just before the node gets its first layout role and is never cleared. A node that never had a
 	// role stores no unique data.
+	// This field is internal.
 	// +optional
 	EverInLayout *bool `json:"everInLayout,omitempty"`
 	// roleVersion is the layout version that assigned, or is about to assign, the node's role. If the node has no role
 	// in this version or a later one, the role has been removed.
+	// This field is internal.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	RoleVersion int64 `json:"roleVersion,omitempty"`
 	// teardownSince is when the operator observed the deletion of the GarageCluster. While it is set, the GarageNode
 	// can be deleted without a drain. It is cleared if the node runs again.
+	// This field is internal.
 	// +optional
 	TeardownSince *metav1.Time `json:"teardownSince,omitempty"`
 	// drainProof is set once a drain has verified that the node's data is on the remaining nodes.
+	// This field is internal.
 	// +optional
 	DrainProof DrainProof `json:"drainProof,omitzero"`
 	// repair is set while the node's metadata database is being repaired.
+	// This field is internal.
 	// +optional
 	Repair MetadataRepair `json:"repair,omitzero"`
 	// lastSnapshotAt is when the newest complete metadata snapshot that the operator scheduled began.
@@ -98,6 +104,7 @@ type GarageNodeStatus struct {
 	Version string `json:"version,omitempty"`
 	// newestVersion is the highest Garage version that the node has run, such as 2.4.1. The operator blocks a downgrade
 	// to an earlier minor version.
+	// This field is internal.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=128
@@ -129,6 +136,7 @@ type GarageNodeStatus struct {
 	// +optional
 	MetadataPartition *Partition `json:"metadataPartition,omitempty"`
 	// replication says whether a storage node has its metadata and blocks. It is unset for an external node.
+	// This field is internal.
 	// +optional
 	Replication NodeReplication `json:"replication,omitzero"`
 	// scrub has the time and the findings of a storage node's last scrub. It is unset for an external node.
@@ -136,12 +144,14 @@ type GarageNodeStatus struct {
 	Scrub NodeScrub `json:"scrub,omitzero"`
 	// pendingDataPaths lists the added data paths that the node does not use yet. Their size and existingClaim can still
 	// be corrected.
+	// This field is internal.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:items:MaxLength=255
 	PendingDataPaths []string `json:"pendingDataPaths,omitempty"`
 	// managedPVCs lists the PVCs that the operator manages for this node. It excludes PVCs named by existingClaim.
+	// This field is internal.
 	// +optional
 	// +listType=map
 	// +listMapKey=name

@@ -27,9 +27,9 @@ const (
 	ReasonInvalidSpec = "InvalidSpec"
 	// ReasonBucketConflict (False) means that the bucket's name or ID is already in use.
 	ReasonBucketConflict = "BucketConflict"
-	// ReasonAdoptionBlocked (False) means that adopting or taking back the bucket would discard settings or objects.
+	// ReasonAdoptionBlocked (False) means that adopting or reclaiming the bucket would discard settings or objects.
 	ReasonAdoptionBlocked = "AdoptionBlocked"
-	// ReasonDisplaced (False) means that another resource has taken over the bucket or key.
+	// ReasonDisplaced (False) means that another resource now owns the bucket or key.
 	ReasonDisplaced = "Displaced"
 	// ReasonGrantLimitExceeded (False) means that the spec asks for more than a GarageReferenceGrant allows.
 	ReasonGrantLimitExceeded = "GrantLimitExceeded"
@@ -75,7 +75,7 @@ const (
 	ReasonWebsiteNotServed = "WebsiteNotServed"
 	// ReasonTokenNotUsed (False) means that the GarageCluster does not refer to the token's Secret.
 	ReasonTokenNotUsed = "TokenNotUsed"
-	// ReasonTokenInUse (False for Ready, True for InUse) means that a GarageCluster blocks the token's deletion.
+	// ReasonTokenInUse means that a GarageCluster blocks the token's deletion. Ready is False, and InUse is True.
 	ReasonTokenInUse = "TokenInUse"
 	// ReasonUnreferenced (False) means that no object uses the grant.
 	ReasonUnreferenced = "Unreferenced"

@@ -10,11 +10,11 @@ import (
 // applying its manifest.
 const AnnotationDeletionPending = "garage.rajsingh.info/deletion-pending"
 
-// AnnotationAcceptObjectLoss accepts that a bucket lacks the objects that spec.deleteContents deleted before the
-// deletion was stopped.
+// AnnotationDismissLostObjects ends the report that a bucket lacks the objects that spec.deleteContents deleted before
+// the deletion was stopped.
 //   - On: GarageBucket
 //   - Value: The key ID in the Ready condition
-const AnnotationAcceptObjectLoss = "garage.rajsingh.info/accept-object-loss"
+const AnnotationDismissLostObjects = "garage.rajsingh.info/dismiss-lost-objects"
 
 // Finalizers.
 const (

@@ -6,8 +6,8 @@ const (
 	ConditionReady = "Ready"
 	// ConditionQuorumAtRisk reports whether any partition, or the tables of buckets and keys, have lost quorum.
 	ConditionQuorumAtRisk = "QuorumAtRisk"
-	// ConditionDiskPressure reports whether a volume of any node is at least 90% full, or lacks room for snapshots.
-	ConditionDiskPressure = "DiskPressure"
+	// ConditionStoragePressure reports whether a volume of any node is at least 90% full, or lacks room for snapshots.
+	ConditionStoragePressure = "StoragePressure"
 	// ConditionReplicasColocated warns that replicas of the same data can be on one Kubernetes Node. It is absent
 	// otherwise.
 	ConditionReplicasColocated = "ReplicasColocated"
@@ -80,7 +80,7 @@ const (
 	ReasonAllPartitionsQuorate = "AllPartitionsQuorate"
 )
 
-// Reasons for the DiskPressure condition.
+// Reasons for the StoragePressure condition.
 const (
 	// ReasonLowDiskSpace (True) means that a volume is at least 90% full, or lacks room for metadata snapshots.
 	ReasonLowDiskSpace = "LowDiskSpace"

@@ -22,6 +22,7 @@ type GarageClusterStatus struct {
 	// +optional
 	Waits common.Waits `json:"waits,omitempty"`
 	// recreations counts how often the operator has recreated each object for the present spec.
+	// This field is internal.
 	// +optional
 	Recreations common.Recreations `json:"recreations,omitempty"`
 	// warnings describe problems that block nothing, such as settings without effect.
@@ -90,17 +91,21 @@ type GarageClusterStatus struct {
 	LayoutHistory *LayoutHistory `json:"layoutHistory,omitempty"`
 	// layoutChange records the operator's most recent layout change. It is written before the change is staged, so that
 	// the operator can recognize its own staged changes after a restart.
+	// This field is internal.
 	// +optional
 	LayoutChange LayoutChange `json:"layoutChange,omitzero"`
 	// storageRollout records the Pod replacement in progress. It is written before the replacement starts.
+	// This field is internal.
 	// +optional
 	StorageRollout StorageRollout `json:"storageRollout,omitzero"`
 	// storageDrain records the drain in progress. It is written before the drain starts, and cleared when the node is
 	// deleted or its role is restored.
+	// This field is internal.
 	// +optional
 	StorageDrain StorageDrain `json:"storageDrain,omitzero"`
 	// readyMembership is the storage.replicas and the pool selectors with which the cluster was last Ready. An edit
 	// that returns to them is admitted even if the cluster is unhealthy.
+	// This field is internal.
 	// +optional
 	ReadyMembership Membership `json:"readyMembership,omitzero"`
 	// replicationFactor is the factor that the nodes are configured with. It is set with the first layout, and follows
@@ -109,25 +114,36 @@ type GarageClusterStatus struct {
 	// +kubebuilder:validation:Minimum=1
 	ReplicationFactor int32 `json:"replicationFactor,omitempty"`
 	// singleReplicaWrites is true from when the consistency mode is dangerous until every node runs another mode.
+	// This field is internal.
 	// +optional
 	SingleReplicaWrites *bool `json:"singleReplicaWrites,omitempty"`
 	// replication records the last check of the replicas.
+	// This field is internal.
 	// +optional
 	Replication ReplicationStatus `json:"replication,omitzero"`
 	// progress is the remaining work of a drain, rebuild or migration.
 	// +optional
 	Progress Progress `json:"progress,omitzero"`
 	// factorMigration records the latest change of the replication factor.
+	// This field is internal.
 	// +optional
 	FactorMigration FactorMigration `json:"factorMigration,omitzero"`
 	// lostNodes lists the nodes that were declared permanently lost, oldest first. An entry remains after the recovery,
 	// so that the node cannot rejoin.
+	// This field is internal.
 	// +optional
 	// +listType=map
 	// +listMapKey=nodeId
 	// +kubebuilder:validation:MaxItems=128
 	LostNodes []LostNode `json:"lostNodes,omitempty"`
+	// grownVolumes are the lost volumes that were larger than the spec requests, until their replacements are in use.
+	// This field is internal.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=320
+	GrownVolumes []common.GrownVolume `json:"grownVolumes,omitempty"`
 	// rebuild is set while the replicas of a lost node or data volume are being restored.
+	// This field is internal.
 	// +optional
 	Rebuild RebuildStatus `json:"rebuild,omitzero"`
 	// automaticRecovery lists what automatic recovery has noticed and requested.
@@ -140,6 +156,7 @@ type GarageClusterStatus struct {
 	// +kubebuilder:validation:MaxItems=16
 	RemoteClusters []RemoteClusterStatus `json:"remoteClusters,omitempty"`
 	// siteRetirement records the drain of all nodes of a federated site. It is cleared if the retirement is cancelled.
+	// This field is internal.
 	// +optional
 	SiteRetirement *SiteRetirement `json:"siteRetirement,omitempty"`
 	// layoutDiagnosis explains what the layout is waiting for.
@@ -158,6 +175,7 @@ type GarageClusterStatus struct {
 	DefaultImage string `json:"defaultImage,omitempty"`
 	// podDefaults are the chart's default resources and IDs at the time the first node started, and are also recorded
 	// with the disks.
+	// This field is internal.
 	// +optional
 	PodDefaults *PodDefaults `json:"podDefaults,omitempty"`
 	// buildInfo describes the running Garage build.
@@ -169,8 +187,9 @@ type GarageClusterStatus struct {
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	ClusterID string `json:"clusterId,omitempty"`
-	// poolActivationUid is the UID of an earlier GarageCluster whose running node-local pools this one took back. The
+	// poolActivationUid is the UID of an earlier GarageCluster whose running node-local pools this one reclaimed. The
 	// activation labels on Kubernetes Nodes are derived from it.
+	// This field is internal.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MinLength=1
@@ -178,6 +197,7 @@ type GarageClusterStatus struct {
 	PoolActivationUID types.UID `json:"poolActivationUid,omitempty"`
 	// credentialSnapshots lists the Secrets that contain copies of the tokens that nodes were started with. The
 	// operator deletes a Secret once it is no longer referenced.
+	// This field is internal.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=64

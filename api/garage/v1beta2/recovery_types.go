@@ -22,11 +22,11 @@ const (
 	//     Automatic recovery appends `,automatic`
 	//   - Cancel: Not possible once the operator has accepted the loss
 	AnnotationReplaceLostNode = "garage.rajsingh.info/replace-lost-node"
-	// AnnotationAcceptDataLoss lets a node continue on an empty data volume. The operator removes it when the blocks are
-	// restored.
+	// AnnotationAcceptDataVolumeLoss lets a node continue on an empty data volume. The operator removes it when the
+	// blocks are restored.
 	//   - On: GarageNode
 	//   - Value: The node ID
-	AnnotationAcceptDataLoss = "garage.rajsingh.info/accept-data-loss"
+	AnnotationAcceptDataVolumeLoss = "garage.rajsingh.info/accept-data-volume-loss"
 	// AnnotationRepairMetadata replaces a node's metadata database. The operator removes it when the repair ends.
 	//   - On: GarageNode
 	//   - Value: The node ID, a slash, and the first eight characters of status.observedPodUid. Append
@@ -38,15 +38,12 @@ const (
 	//   - On: GarageNode
 	//   - Value: status.repair.id, a slash, and the snapshot's name or `none`
 	AnnotationAcceptMetadataLoss = "garage.rajsingh.info/accept-metadata-loss"
-	// AnnotationAcceptHistoryLoss clears the HistoryLost condition.
+	// AnnotationDismissLostHistory clears the HistoryLost condition.
 	//   - On: GarageCluster
 	//   - Value: The GarageCluster's UID
-	AnnotationAcceptHistoryLoss = "garage.rajsingh.info/accept-history-loss"
+	AnnotationDismissLostHistory = "garage.rajsingh.info/dismiss-lost-history"
 	// AnnotationLostNodeID marks the PVCs of a lost node. The operator starts no node on them.
 	AnnotationLostNodeID = "garage.rajsingh.info/lost-node-id"
-	// AnnotationGrownVolumes on a GarageCluster records the sizes of lost volumes that another tool had grown, until their
-	// replacements are in use.
-	AnnotationGrownVolumes = "garage.rajsingh.info/grown-volumes"
 	// AnnotationDiskTask names the subcommand that a short-lived recovery Pod runs.
 	AnnotationDiskTask = "garage.rajsingh.info/disk-task"
 	// AnnotationCycle replaces a healthy node with a new node on new volumes.

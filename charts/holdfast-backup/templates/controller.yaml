@@ -1,6 +1,6 @@
-{{- $image := include "holdfast.image" (dict "root" $ "values" .Values.agent) }}
+{{- $image := include "holdfast.image" (dict "root" $ "key" "agent" "values" .Values.agent) }}
 {{- include "holdfast.controller" (dict
-  "root" $ "values" .Values.controller "program" "backup-controller" "suffix" "controller" "lease" "backup.holdfast.dev"
+  "root" $ "key" "controller" "values" .Values.controller "program" "backup-controller" "suffix" "controller" "lease" "backup.holdfast.dev"
   "args" (list (printf "--agent-image=%s" $image) (printf "--agent-pull-policy=%s" .Values.agent.image.pullPolicy)
     (include "holdfast.pod-defaults" $))
 ) }}

@@ -37,6 +37,10 @@
   {{- end }}
   {{- $_ = unset $spec.storage.properties "nodeLocalPools" }}
   {{- $_ = set $spec "gateway" (dict "type" "boolean" "default" false) }}
+  {{- /* Both versions have the same status. The webhook validates it against the schema of v1beta2. */}}
+  {{- $status := pick .schema.openAPIV3Schema.properties.status "type" "default" }}
+  {{- $_ = set $status "x-kubernetes-preserve-unknown-fields" true }}
+  {{- $_ = set .schema.openAPIV3Schema.properties "status" $status }}
   {{- include "garage.strip-schema" .schema.openAPIV3Schema }}
   {{- $_ = set .schema.openAPIV3Schema "description" "Deprecated. See v1beta2 for the meaning of each field." }}
 {{- end }}

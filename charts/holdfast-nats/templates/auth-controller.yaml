@@ -7,7 +7,7 @@
 {{- $args = append $args (printf "--system-connection=%s" .) }}
 {{- end }}
 {{- include "holdfast.controller" (dict
-  "root" $ "values" .Values.auth "program" "nats-auth-controller" "suffix" "auth-controller" "lease" "auth.nats.mikluko.io" "args" $args
+  "root" $ "key" "auth" "values" .Values.auth "program" "nats-auth-controller" "suffix" "auth-controller" "lease" "auth.nats.mikluko.io" "args" $args
   "revokes" true "resolves" true
 ) }}
 {{- end }}

@@ -1,6 +1,6 @@
 {{- if .Values.jetstream.enabled }}
 {{- $controller := dict
-  "root" $ "values" .Values.jetstream "program" "nats-jetstream-controller" "suffix" "jetstream-controller"
+  "root" $ "key" "jetstream" "values" .Values.jetstream "program" "nats-jetstream-controller" "suffix" "jetstream-controller"
   "lease" "jetstream.nats.mikluko.io" "args" (list (printf "--move-lease-namespace=%s" .Release.Namespace))
 }}
 {{- include "holdfast.controller" $controller }}

@@ -144,10 +144,10 @@ func (a *agent) open(ctx context.Context) (err error) {
 		return err
 	}
 	if len(a.Clusters) > 0 || a.Operation == task.Inspect {
-		a.result.HeldBy, err = a.repo.Holder(ctx)
+		a.result.OwnerCluster, err = a.repo.Holder(ctx)
 	}
-	if holder := a.result.HeldBy; holder != "" && len(a.Clusters) > 0 && !slices.Contains(a.Clusters, holder) {
-		return failure.New(task.HeldByOtherCluster, "Kubernetes cluster %.8s holds the folder at the destination", holder)
+	if holder := a.result.OwnerCluster; holder != "" && len(a.Clusters) > 0 && !slices.Contains(a.Clusters, holder) {
+		return failure.New(task.OwnedByOtherCluster, "Kubernetes cluster %.8s owns the folder at the destination", holder)
 	}
 	return err
 }

@@ -188,14 +188,14 @@ func (v verifier) checkBucket(
 		return skips
 	}
 
-	damaged, cause := verification.Run(ctx)
-	if damaged == nil {
+	damage, cause := verification.Run(ctx)
+	if !damage.Found() {
 		return cause
 	}
 
-	err := v.repo.AddNote(ctx, c, repository.Damaged, damaged)
-	if !isWholeBucket(damaged) && hasSkipped {
-		err = v.findAllDamage(ctx, verification, damaged)
+	err := v.noteDamage(ctx, c, damage)
+	if !damage.WholeBucket && hasSkipped {
+		err = v.findAllDamage(ctx, verification, damage.Keys)
 	}
 	markErr := v.markSharing(ctx, item, verification.Corrupt)
 	return errors.Join(cause, err, markErr)
@@ -215,15 +215,17 @@ func (v verifier) markSharing(ctx context.Context, item repository.Item, files m
 	return failed
 }
 
-// isWholeBucket reports whether a result of buckets.Verification.Run means that every object counts as damaged.
-func isWholeBucket(damaged []string) bool { return damaged != nil && len(damaged) == 0 }
+// noteDamage marks the copy of a bucket as damaged. A note that lists no keys applies to the whole copy.
+func (v verifier) noteDamage(ctx context.Context, c *repository.Copy, damage buckets.Damage) error {
+	return v.repo.AddNote(ctx, c, repository.Damaged, damage.Keys)
+}
 
 // findAllDamage reads every object, and notes the damaged keys together with those already known.
 func (v verifier) findAllDamage(ctx context.Context, verification buckets.Verification, known []string) error {
 	verification.Skips = func(task.Object) bool { return false }
-	damaged, _ := verification.Run(ctx) // the first error is the one to report
-	if !isWholeBucket(damaged) {
-		damaged = lists.Unique(slices.Concat(known, damaged))
+	damage, _ := verification.Run(ctx) // the first error is the one to report
+	if !damage.WholeBucket {
+		damage.Keys = lists.Unique(slices.Concat(known, damage.Keys))
 	}
-	return v.repo.AddNote(ctx, verification.Entry, repository.Damaged, damaged)
+	return v.noteDamage(ctx, verification.Entry, damage)
 }

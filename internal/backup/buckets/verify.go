@@ -38,23 +38,33 @@ type Verification struct {
 	Corrupt map[string]string
 }
 
-// Run returns the keys that the next run must copy again, with an error that describes them. The list is nil if no
-// object is damaged, and empty but not nil if the whole bucket counts as damaged.
-func (v Verification) Run(ctx context.Context) (damaged []string, err error) {
+// Damage is what the next run must copy again. The zero value means that no damage was found.
+type Damage struct {
+	// WholeBucket is true if the verification gave up, so that every object counts as damaged.
+	WholeBucket bool
+	// Keys lists the damaged objects in order, unless WholeBucket is true.
+	Keys []string
+}
+
+// Found reports whether any object counts as damaged.
+func (d Damage) Found() bool { return d.WholeBucket || len(d.Keys) > 0 }
+
+// Run returns the damage that it finds, with an error that describes it. It can also fail without finding any.
+func (v Verification) Run(ctx context.Context) (Damage, error) {
 	found := findings{files: v.Corrupt}
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.Go(func() error { return v.scan(groupCtx, group, &found) })
-	err = group.Wait()
+	err := group.Wait()
 	if example := cmp.Or(found.corrupt, found.unreadable); example != nil {
 		err = fmt.Errorf("%d damaged or unreadable objects, such as %w", len(found.keys), example)
 	}
 	if found.gaveUp {
-		return []string{}, err
+		return Damage{WholeBucket: true}, err
 	}
 	if err != nil {
-		return slices.Sorted(slices.Values(found.keys)), err
+		return Damage{Keys: slices.Sorted(slices.Values(found.keys))}, err
 	}
-	return nil, v.Repository.CheckList(ctx, v.Item)
+	return Damage{}, v.Repository.CheckList(ctx, v.Item)
 }
 
 func (v Verification) scan(ctx context.Context, group *errgroup.Group, found *findings) error {

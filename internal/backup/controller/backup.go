@@ -323,7 +323,7 @@ func (b *backup) verify(ctx context.Context) error {
 
 func (b *backup) prune(ctx context.Context) error {
 	policy := jobs.Retention(b.of)
-	secret := b.of.Spec.Retention.CredentialsSecretName
+	secret := b.of.Spec.Retention.CredentialsSecretRef.Name
 	if b.isMoved() { // the rules are those of the schedule's current destination, and another one keeps its runs
 		policy = task.Retention{Writer: policy.Writer}
 	}
@@ -335,7 +335,7 @@ func (b *backup) prune(ctx context.Context) error {
 		return nil
 	})
 	if secret != "" && !policy.KeepsAll() {
-		job.Destination.S3.CredentialsSecretName = secret
+		job.Destination.S3.CredentialsSecretRef.Name = secret
 	}
 
 	result, err := b.run(ctx, job)
@@ -357,9 +357,7 @@ func (b *backup) prune(ctx context.Context) error {
 	} else if kept := checkOtherRuns(b.of, policy, convertRuns(result.Runs, len(result.Runs))); kept.Blocks() {
 		b.SetCondition(v1alpha1.ConditionPruned, false, v1alpha1.ReasonOtherRunsKept, wait.Describe(kept))
 	} else {
-		b.SetCondition(v1alpha1.ConditionPruned, true, v1alpha1.ReasonCompleted,
-			fmt.Sprintf("Runs pruned: %d. Runs kept: %d. Expired copies in status.held: %d.",
-				len(result.Removed), len(result.Runs), len(result.Held)))
+		b.SetCondition(v1alpha1.ConditionPruned, true, v1alpha1.ReasonCompleted, describePruning(result, policy))
 	}
 	b.finish(b.Status.Total.Items > 0)
 	return nil
@@ -381,9 +379,20 @@ func inventory(result *task.Result, policy task.Retention) (found v1alpha1.Inven
 		held := v1alpha1.HeldCopy{Item: convertItem(item), Reason: item.Problem}
 		held.Problem = ""
 		if held.Reason != retention.Locked {
-			held.ReleaseToken = policy.ReleaseToken(item)
+			held.LossToken = policy.LossToken(item)
 		}
 		found.Held = append(found.Held, held)
 	}
 	return found
+}
+
+// describePruning returns the message of the Pruned condition after a success.
+func describePruning(result *task.Result, policy task.Retention) string {
+	message := fmt.Sprintf("Runs pruned: %d. Runs kept: %d. Expired copies in status.held: %d.",
+		len(result.Removed), len(result.Runs), len(result.Held))
+	if len(result.Held) > 0 && policy.Released != "" {
+		message += fmt.Sprintf(" The value %.100q of %s has no effect on those.",
+			policy.Released, v1alpha1.AnnotationAcceptCopyLoss)
+	}
+	return message
 }

@@ -107,7 +107,7 @@ func TestAnAdoptionIsForOneScheduleAndDestination(t *testing.T) {
 	schedule := &v1alpha1.HoldfastBackupSchedule{}
 	schedule.UID = "own"
 	const run = "20300101T000000Z-0123abcd"
-	schedule.Annotations = map[string]string{v1alpha1.AnnotationAdoptRuns: jobs.Adoption(schedule, run)}
+	schedule.Annotations = map[string]string{v1alpha1.AnnotationAcceptRunAdoption: jobs.Adoption(schedule, run)}
 	copied := schedule.DeepCopy()
 	moved := schedule.DeepCopy()
 	copied.UID = "copy"
@@ -125,17 +125,20 @@ func TestAdviceOnOtherRuns(t *testing.T) {
 	schedule.Spec.Retention.KeepLast = 1
 	runs := []task.Run{{Name: "20300101T000000Z-a", Writer: "a"}, {Name: "20300102T000000Z-b", Writer: "b"}}
 	advice := func(annotation string) string {
-		schedule.Annotations = map[string]string{v1alpha1.AnnotationAdoptRuns: annotation}
+		schedule.Annotations = nil
+		if annotation != "" {
+			schedule.Annotations = map[string]string{v1alpha1.AnnotationAcceptRunAdoption: annotation}
+		}
 		return wait.Describe(checkOtherRuns(schedule, jobs.Retention(schedule), convertRuns(runs, len(runs))))
 	}
 
 	g.Expect(advice("")).To(gomega.And(
 		// Flux removes what kubectl's own field managers wrote.
 		gomega.ContainSubstring(" --field-manager=flux-client-side-apply "),
-		gomega.ContainSubstring("schedule objects: 2"), gomega.Not(gomega.ContainSubstring("is ignored")),
+		gomega.ContainSubstring("schedule objects: 2"), gomega.Not(gomega.ContainSubstring("has no effect")),
 	))
 	for _, invalid := range []string{jobs.Adoption(schedule, "all"), "0123456789ab/" + runs[1].Name} {
-		g.Expect(advice(invalid)).To(gomega.ContainSubstring("is ignored"), invalid)
+		g.Expect(advice(invalid)).To(gomega.ContainSubstring("has no effect"), invalid)
 	}
 	g.Expect(advice(jobs.Adoption(schedule, runs[1].Name))).To(gomega.BeEmpty())
 }
@@ -240,7 +243,7 @@ func TestAScheduleWaitsOnlyForItsLastBackup(t *testing.T) {
 	}
 
 	g.Expect(scheduleWaits(schedule, false)).To(gomega.BeEmpty())
-	g.Expect(wait.Names(scheduleWaits(schedule, true))).To(gomega.ConsistOf(gateOverdue.Name))
+	g.Expect(wait.Names(scheduleWaits(schedule, true))).To(gomega.ConsistOf(gateRecent.Name))
 
 	set(v1alpha1.ConditionLastBackupSucceeded, metav1.ConditionFalse)
 	set(v1alpha1.ConditionPruned, metav1.ConditionFalse)
@@ -248,7 +251,7 @@ func TestAScheduleWaitsOnlyForItsLastBackup(t *testing.T) {
 
 	set(v1alpha1.ConditionLastBackupSucceeded, metav1.ConditionTrue)
 	schedule.Spec.Suspend = true
-	g.Expect(wait.Names(scheduleWaits(schedule, false))).To(gomega.ConsistOf(gatePrune.Name, gateSuspended.Name))
+	g.Expect(wait.Names(scheduleWaits(schedule, false))).To(gomega.ConsistOf(gatePrune.Name, gateResumed.Name))
 }
 
 func TestAnAdoptionIsOfferedOnlyForTheRunsThatWereSeen(t *testing.T) {
@@ -267,4 +270,15 @@ func TestAnAdoptionIsOfferedOnlyForTheRunsThatWereSeen(t *testing.T) {
 
 	schedule.Spec.Destination.Prefix = "elsewhere"
 	g.Expect(scheduleWaits(schedule, false, last)).To(gomega.BeEmpty())
+}
+
+func TestAConsentThatLeavesCopiesHeldIsReported(t *testing.T) {
+	g := gomega.NewWithT(t)
+	held := &task.Result{Held: []task.Item{{}}}
+	wrong := task.Retention{Released: "true"}
+	reported := gomega.ContainSubstring("has no effect")
+
+	g.Expect(describePruning(held, wrong)).To(reported)
+	g.Expect(describePruning(held, task.Retention{})).NotTo(reported)
+	g.Expect(describePruning(&task.Result{}, wrong)).NotTo(reported)
 }

@@ -99,7 +99,7 @@ func (o *operation) conclude(ctx context.Context, p procedure) error {
 		next = cmp.Or(copyAdvice[failure.Reason], next)
 	}
 
-	failed := gateFailed.Closed(outcome(o.Status)).With(wait.Do(next))
+	failed := gateSucceeded.Closed(outcome(o.Status)).With(wait.Do(next))
 	if failure.Reason == v1alpha1.ReasonSkipped || p.isSuperseded(ctx) {
 		o.SetCondition(v1alpha1.ConditionReady, false, failure.Reason, wait.Describe(failed))
 		return nil
@@ -231,9 +231,6 @@ func (o *operation) hasFailure() bool { return o.Status.Failure.Reason != "" }
 
 func (o *operation) now() *metav1.Time { return timeOf(o.Clock.Now()) }
 
-// withoutData tells finish that nothing was verified or restored.
-const withoutData = false
-
 // finish sets the final phase, according to status.failure. hasData is true if something was verified or restored.
 func (o *operation) finish(hasData bool) {
 	o.Status.FinishedAt = o.now()
@@ -262,7 +259,7 @@ func (o *operation) recordFailure(result *task.Result) {
 func (o *operation) fail(reason, format string, args ...any) {
 	message := msgfmt.Truncate(fmt.Sprintf(format, args...), maxFailureBytes)
 	o.Status.Failure = v1alpha1.Failure{Reason: reason, Message: message}
-	o.finish(withoutData)
+	o.finish(false /* hasData */)
 }
 
 // schedule reads the named schedule.

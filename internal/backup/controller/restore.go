@@ -165,7 +165,7 @@ func (r *restore) keep(ctx context.Context, job string, result *task.Result) err
 	if err != nil {
 		return err
 	}
-	r.object.Status.ContentsSecretName = r.Name("run")
+	r.object.Status.ContentsSecretRef.Name = r.Name("run")
 	return r.Store(ctx, r.Metadata(r.Name("run"), task.Inspect), encoded)
 }
 
@@ -186,10 +186,10 @@ func (r *restore) choose(found *task.Result) {
 	doubted := lists.Filter(selected, func(item task.Item) bool { return item.Problem != "" })
 	switch {
 	case found.Failure != nil:
-		r.finish(withoutData)
+		r.finish(false /* hasData */)
 	case spec.DryRun:
 		r.Status.Run = found.Run
-		r.finish(withoutData)
+		r.finish(false /* hasData */)
 	case invalid != nil && len(found.Missing) > 0:
 		r.fail(v1alpha1.ReasonRunNotFound, "%s.", task.Problems(found.Missing))
 	case found.Run == "":

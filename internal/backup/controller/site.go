@@ -29,8 +29,8 @@ func checkHolder(
 	own owner.Cluster, schedule *v1alpha1.HoldfastBackupSchedule, status *v1alpha1.OperationStatus,
 ) wait.Wait {
 	site := owner.Site{Cluster: own, Via: schedule}
-	holder := owner.ParseCluster(status.HeldBy)
-	if status.Failure.Reason != owner.ReasonHeldByOtherCluster || site.Admits(holder) {
+	holder := owner.ParseCluster(status.OwnerCluster)
+	if status.Failure.Reason != owner.ReasonOwnedByOtherCluster || site.Admits(holder) {
 		return wait.Wait{}
 	}
 	return site.Refusal("the schedule's folder at the destination", holder)
@@ -39,8 +39,8 @@ func checkHolder(
 // failIfRefused records the folder's holder. If the Job refused to run because of that holder, it fails the
 // operation and returns true.
 func (o *operation) failIfRefused(result *task.Result, schedule *v1alpha1.HoldfastBackupSchedule) bool {
-	o.Status.HeldBy = string(owner.ParseCluster(result.HeldBy))
-	if result.Failure == nil || result.Failure.Reason != task.HeldByOtherCluster {
+	o.Status.OwnerCluster = string(owner.ParseCluster(result.OwnerCluster))
+	if result.Failure == nil || result.Failure.Reason != task.OwnedByOtherCluster {
 		return false
 	}
 	o.Status.Run = ""
@@ -48,6 +48,6 @@ func (o *operation) failIfRefused(result *task.Result, schedule *v1alpha1.Holdfa
 	if refusal := checkHolder(o.ClusterID, schedule, o.Status); refusal.Blocks() {
 		o.Status.Failure.Message = msgfmt.Truncate(wait.Describe(refusal), maxFailureBytes)
 	}
-	o.finish(withoutData)
+	o.finish(false /* hasData */)
 	return true
 }

@@ -19,27 +19,29 @@ import (
 
 var (
 	// gateSchedule waits for the HoldfastBackupSchedule that a backup or a restore names.
-	gateSchedule = wait.Gate{Name: v1alpha1.ReasonScheduleNotFound, Patience: resource.Patience}
+	gateSchedule = wait.Gate{Name: "ScheduleFound", Patience: resource.Patience, Reason: v1alpha1.ReasonScheduleNotFound}
 	// gateSelection waits for a NatsConnection or a bucket that the schedule selects.
-	gateSelection = wait.Gate{Name: v1alpha1.ReasonNothingSelected, Patience: resource.Patience}
+	gateSelection = wait.Gate{
+		Name: "SourcesSelected", Patience: resource.Patience, Reason: v1alpha1.ReasonNothingSelected,
+	}
 	// gateOtherSources waits up to a minute for the remaining sources or targets. The Job then starts without them.
-	gateOtherSources = wait.Gate{Name: "RemainingSources", Patience: wait.Brief, Reason: v1alpha1.ReasonJobPending}
+	gateOtherSources = wait.Gate{Name: "AllSourcesReady", Patience: wait.Brief, Reason: v1alpha1.ReasonJobPending}
 	// gateQueue waits for another backup of the same schedule to end.
-	gateQueue = wait.Gate{Name: v1alpha1.ReasonQueued, Patience: wait.Delegated}
+	gateQueue = wait.Gate{Name: "NoOtherBackup", Patience: wait.Delegated, Reason: v1alpha1.ReasonQueued}
 	// gateOverwrite waits for consent to the overwrites and other effects in status.conflicts.
-	gateOverwrite = wait.Gate{Name: v1alpha1.ReasonWouldOverwrite}
-	// gateFailed waits for the user to repeat or delete a backup or a restore of theirs that has failed or is partial.
-	gateFailed = wait.Gate{Name: "Failed"}
+	gateOverwrite = wait.Gate{Name: "OverwriteAccepted", Reason: v1alpha1.ReasonWouldOverwrite}
+	// gateSucceeded waits for the user to repeat or delete a backup or a restore of theirs that has failed or is partial.
+	gateSucceeded = wait.Gate{Name: "RunSucceeded", Reason: "Failed"}
 	// gateLastBackup waits for a backup to succeed after the schedule's last one has failed or was partial.
-	gateLastBackup = wait.Gate{Name: "LastBackupFailed"}
-	// gateOverdue waits for a verified backup after two of the schedule's intervals without one.
-	gateOverdue = wait.Gate{Name: "BackupOverdue", Patience: resource.Patience}
+	gateLastBackup = wait.Gate{Name: "LastBackupSucceeded", Reason: "LastBackupFailed"}
+	// gateRecent waits for a verified backup after two of the schedule's intervals without one.
+	gateRecent = wait.Gate{Name: "BackupRecent", Patience: resource.Patience, Reason: "BackupOverdue"}
 	// gatePrune waits for a backup to remove the expired runs after the last one could not.
-	gatePrune = wait.Gate{Name: "PruneFailed"}
+	gatePrune = wait.Gate{Name: "PruneSucceeded", Reason: "PruneFailed"}
 	// gateAdoption waits for consent to prune the runs that another schedule object wrote to the same folder.
-	gateAdoption = wait.Gate{Name: v1alpha1.ReasonOtherRunsKept}
-	// gateSuspended waits for the user to unset spec.suspend.
-	gateSuspended = wait.Gate{Name: v1alpha1.ReasonSuspended}
+	gateAdoption = wait.Gate{Name: "PruningAccepted", Reason: v1alpha1.ReasonOtherRunsKept}
+	// gateResumed waits for the user to unset spec.suspend.
+	gateResumed = wait.Gate{Name: "Resumed", Reason: v1alpha1.ReasonSuspended}
 )
 
 // advice has the next action after each kind of failure that an agent can report.
@@ -51,12 +53,12 @@ var advice = map[string]string{
 	v1alpha1.ReasonDiffers:           "Check the targets in status.missing before you start their clients",
 	v1alpha1.ReasonRunNotFound:       "Check the prefix and the path, or choose one of status.runs",
 	v1alpha1.ReasonInterrupted:       "Check spec.job.resources, and what else stops the Job's Pods",
-	v1alpha1.ReasonTimedOut:          "Raise spec.job.timeoutMinutes, or check why the Pod is slow or does not start",
+	v1alpha1.ReasonTimedOut:          "Raise spec.job.timeout, or check why the Pod is slow or does not start",
 	v1alpha1.ReasonNothingSelected:   "Correct the selectors or names",
 	v1alpha1.ReasonJobFailed:         "Use the same version for the controller and the agent",
 	v1alpha1.ReasonNotRestored:       "Restore it. If it is meant to be empty, exclude it until it has data",
 	v1alpha1.ReasonNoRoom:            "Raise the GarageBucket's quota, or add storage to the GarageCluster",
-	owner.ReasonHeldByOtherCluster:   "After the loss of a Kubernetes cluster, use the plugin's recover command",
+	owner.ReasonOwnedByOtherCluster:  "After the loss of a Kubernetes cluster, use the plugin's recover command",
 }
 
 // copyAdvice overrides advice for a HoldfastCopy.
@@ -94,12 +96,12 @@ func scheduleWaits(
 	waits := wait.Closed(backupFailed, pruneFailed)
 	if !wait.Has(waits, gateLastBackup) { // otherwise that is the cause
 		waits = append(waits,
-			gateOverdue.If(isOverdue, "No backup was verified for two of the schedule's intervals").With(
+			gateRecent.If(isOverdue, "No backup was verified for two of the schedule's intervals").With(
 				wait.Do("Check what the unfinished backup waits for", "kubectl", "holdfast", "status", "-n", schedule.Namespace),
 				wait.EditSpec("If backups take longer than the interval, change spec.schedule")))
 	}
 
-	suspended := gateSuspended.If(schedule.Spec.Suspend, "Scheduled backups are suspended").
+	suspended := gateResumed.If(schedule.Spec.Suspend, "Scheduled backups are suspended").
 		With(wait.EditSpec("Remove spec.suspend. To back up only on demand, also remove spec.schedule"))
 	return wait.Operation{Name: string(task.Backup)}.Waits(append(waits, suspended)...)
 }
@@ -116,7 +118,7 @@ func runsAt(destination v1alpha1.Destination, backups []v1alpha1.HoldfastBackup)
 
 // checkOtherRuns asks for consent to prune the runs that the policy does not cover.
 func checkOtherRuns(schedule *v1alpha1.HoldfastBackupSchedule, policy task.Retention, runs []v1alpha1.Run) wait.Wait {
-	adoption := consent.Consent{On: schedule, Key: v1alpha1.AnnotationAdoptRuns}
+	adoption := consent.Consent{On: schedule, Key: v1alpha1.AnnotationAcceptRunAdoption}
 	writers := map[string]bool{}
 	newest := ""
 	for _, run := range runs {
@@ -132,9 +134,6 @@ func checkOtherRuns(schedule *v1alpha1.HoldfastBackupSchedule, policy task.Reten
 	}
 	cause := fmt.Sprintf("Runs of an earlier schedule of this name, or of one in another cluster, are kept regardless of "+
 		"spec.retention (runs: %d, newest: %s, schedule objects: %d)", len(adoption.Loss), newest, len(writers))
-	if consent.Value(schedule, adoption.Key) != "" && policy.AdoptUntil == "" {
-		cause += ". The present annotation is ignored: it names no run, or is for another object or destination"
-	}
 	if len(runs) == v1alpha1.MaxRuns { // a status lists no more, and the consent covers all earlier ones
 		adoption.Loss = slices.Insert(adoption.Loss, 0, loss.Whole("any backup before", runs[0].Name))
 	}

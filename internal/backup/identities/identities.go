@@ -91,7 +91,7 @@ func secretNames(resource *unstructured.Unstructured) []string {
 		return nil
 	}
 	names, _, _ := unstructured.NestedStringSlice(resource.Object, "status", "seedSecrets", "signing")
-	for _, field := range []string{"seedSecrets.identity", "seedSecrets.records", "secretName", "secretRef.name"} {
+	for _, field := range []string{"seedSecrets.identity", "seedSecrets.records", "secretRef.name"} {
 		if name := text(resource, strings.Split("status."+field, ".")...); name != "" {
 			names = append(names, name)
 		}

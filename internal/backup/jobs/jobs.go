@@ -52,11 +52,11 @@ const (
 
 var (
 	// gateName waits for the user to delete a Job of another object that has the name of the next Job.
-	gateName = wait.Gate{Name: "JobNameTaken", Reason: v1alpha1.ReasonJobPending}
+	gateName = wait.Gate{Name: "JobNameAvailable", Reason: v1alpha1.ReasonJobPending}
 	// gateStart waits for the Pod of a Job to be scheduled, mount its volumes and start.
-	gateStart = wait.Gate{Name: v1alpha1.ReasonJobPending, Patience: resource.Patience}
-	// gateRunning waits for a Job to transfer the data, which spec.job.timeoutMinutes limits.
-	gateRunning = wait.Gate{Name: v1alpha1.ReasonJobRunning, Patience: wait.Measured}
+	gateStart = wait.Gate{Name: "JobStarted", Patience: resource.Patience, Reason: v1alpha1.ReasonJobPending}
+	// gateFinished waits for a Job to transfer the data, which spec.job.timeout limits.
+	gateFinished = wait.Gate{Name: "JobFinished", Patience: wait.Measured, Reason: v1alpha1.ReasonJobRunning}
 	// gateResult waits for the log of a Job that has ended. After five minutes the Job counts as interrupted.
 	gateResult = wait.Gate{Name: "JobResult", Patience: wait.Startup, Reason: v1alpha1.ReasonJobRunning}
 )
@@ -250,7 +250,7 @@ func (r Runner) observe(ctx context.Context, job *batchv1.Job) (task.Result, err
 	case err != nil:
 		return task.Result{}, err
 	case ended != nil && ended.Reason == batchv1.JobReasonDeadlineExceeded:
-		return failed(v1alpha1.ReasonTimedOut, "The Job did not finish within spec.job.timeoutMinutes"), nil
+		return failed(v1alpha1.ReasonTimedOut, "The Job did not finish within spec.job.timeout"), nil
 	case pod != nil && pods.TaskEnded(pod, Container):
 		return r.resultOf(ctx, pod)
 	case ended != nil:
@@ -303,7 +303,7 @@ func (r Runner) describe(ctx context.Context, job *batchv1.Job, pod *corev1.Pod)
 
 // describeRunning returns the wait for a running agent, which is measured by the reports in its log.
 func (r Runner) describeRunning(ctx context.Context, job *batchv1.Job, pod *corev1.Pod) wait.Wait {
-	running := gateRunning.Closedf("Job %s is running", job.Name).With(
+	running := gateFinished.Closedf("Job %s is running", job.Name).With(
 		wait.Do("Check its log, the source and the destination",
 			"kubectl", "logs", pod.Name, "-c", Container, "-n", pod.Namespace),
 		wait.Do("If it hangs, delete the Job, and the next one resumes the work", wait.Kubectl("delete", job)...))

@@ -31,13 +31,13 @@ const (
 
 	// user is the unprivileged UID and GID of the agent.
 	user           = 65532
-	defaultMinutes = 360
+	defaultTimeout = 6 * time.Hour
 	defaultWorkers = 4
 )
 
 // Timeout returns how long a Job may take.
 func Timeout(template v1alpha1.JobTemplate) time.Duration {
-	return time.Duration(cmp.Or(template.TimeoutMinutes, defaultMinutes)) * time.Minute
+	return template.Timeout.Or(defaultTimeout)
 }
 
 // Validate returns a problem that the API server would find only in a Job.

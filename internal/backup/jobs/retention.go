@@ -20,15 +20,15 @@ func Retention(schedule *v1alpha1.HoldfastBackupSchedule) task.Retention {
 		Released: strings.ReplaceAll(consent.Value(schedule, v1alpha1.AnnotationAcceptCopyLoss), " ", ""),
 	}
 	ownPrefix := Adoption(schedule, "")
-	run, isOwn := strings.CutPrefix(consent.Value(schedule, v1alpha1.AnnotationAdoptRuns), ownPrefix)
+	run, isOwn := strings.CutPrefix(consent.Value(schedule, v1alpha1.AnnotationAcceptRunAdoption), ownPrefix)
 	if isOwn && task.IsRunName(run) {
 		policy.AdoptUntil = run
 	}
 	return policy
 }
 
-// Adoption returns the value of v1alpha1.AnnotationAdoptRuns that covers the run and all earlier ones. It depends on
-// the UID and the destination, so that it is no consent for a copy of the schedule, or for runs elsewhere.
+// Adoption returns the value of v1alpha1.AnnotationAcceptRunAdoption that covers the run and all earlier ones. It
+// depends on the UID and the destination, so that it is no consent for a copy of the schedule, or for runs elsewhere.
 func Adoption(schedule *v1alpha1.HoldfastBackupSchedule, run string) string {
 	return digest.Of([]any{schedule.UID, schedule.Spec.Destination})[:12] + "/" + run
 }

@@ -80,7 +80,7 @@ func TestStreamOfAnotherKubernetesClusterIsRefused(t *testing.T) {
 	}{
 		{Stream: Stream{}},
 		{Stream: Stream{Holder: "previous"}},
-		{Stream: Stream{Holder: "other"}, refusal: `"other" holds it`},
+		{Stream: Stream{Holder: "other"}, refusal: `"other" owns it`},
 		{Stream: Stream{Holder: "other", Partial: true}},
 		{Stream: Stream{Holder: "other", Restored: true}},
 	} {

@@ -54,7 +54,7 @@ func (s Stream) CheckHolder(clusters []string) error {
 	if isFromThisRestore || isAdmitted {
 		return nil
 	}
-	return failure.New(task.HeldByOtherCluster, "Kubernetes cluster %.8q holds it. If this cluster replaces that one, "+
+	return failure.New(task.OwnedByOtherCluster, "Kubernetes cluster %.8q owns it. If this cluster replaces that one, "+
 		"name it in the NatsConnection's annotation holdfast.dev/previous-cluster", s.Holder)
 }
 

@@ -137,7 +137,7 @@ func (p pruner) expire(ctx context.Context, catalog Catalog, latest *Copy, pinne
 	for i := range history {
 		item.Run = history[i].Run
 		history[i].Pinned = slices.Contains(pinned, item.Run)
-		history[i].Released = policy.Releases(policy.ReleaseToken(item))
+		history[i].Released = policy.Releases(policy.LossToken(item))
 	}
 
 	expired, held := retention.Expired(history, policy, p.now)
@@ -332,7 +332,6 @@ func (r *Repository) sweep(ctx context.Context, folder string, keep func(name st
 	if !hasRemoved || !r.IsVolume() {
 		return nil
 	}
-	const leaveRoot = false
-	err = operations.Rmdirs(ctx, r.files, r.stored(folder), leaveRoot)
+	err = operations.Rmdirs(ctx, r.files, r.stored(folder), false /* leaveRoot */)
 	return destinationError("cleaning up", folder, err)
 }

@@ -118,7 +118,7 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 		marked := marker.OfBucket(listed)
 		if marked.IsFrom(c.access.OwnerID) && !site.Admits(marked.Cluster) {
 			item := task.Item{Kind: task.Bucket, Source: c.Name.Name, Name: bucket.Name}
-			c.Unheld = append(c.Unheld, item.Failed("Kubernetes cluster %s holds it. Exclude it or, if this cluster replaces "+
+			c.Unheld = append(c.Unheld, item.Failed("Kubernetes cluster %s owns it. Exclude it or, if this cluster replaces "+
 				"that one, set %s on the GarageCluster", marked.Cluster, owner.AnnotationPreviousCluster))
 			continue
 		}
@@ -305,7 +305,7 @@ func (b *Bucket) takeMarkers(listed []adminapi.Bucket) {
 }
 
 // gateReceiver waits for the user to replace a restore that would write into another tenant's bucket.
-var gateReceiver = wait.Gate{Name: "BucketOfAnotherTenant", Reason: v1alpha1.ReasonReferenceNotPermitted}
+var gateReceiver = wait.Gate{Name: "BucketOfSameTenant", Reason: v1alpha1.ReasonReferenceNotPermitted}
 
 // checkReceiver returns a problem if another tenant could read the restored data. The user can allow this only by
 // renaming the bucket to its own name. A rename to another name is not consent, because it may be a collision.
@@ -422,7 +422,7 @@ func (c *Cluster) createWithinLimits(
 	return created, err
 }
 
-// createBucket creates the bucket together with the marker by which its GarageBucket takes it back.
+// createBucket creates the bucket together with the marker by which its GarageBucket reclaims it.
 func (c *Cluster) createBucket(
 	ctx context.Context, target task.Target, manager *garagev1beta1.GarageBucket,
 ) (created adminapi.Bucket, err error) {

@@ -18,7 +18,9 @@ import (
 )
 
 // gateDestination waits for the Secrets, the PVC or the ServiceAccount that a destination needs.
-var gateDestination = wait.Gate{Name: v1alpha1.ReasonDestinationNotReady, Patience: resource.Patience}
+var gateDestination = wait.Gate{
+	Name: "DestinationReady", Patience: resource.Patience, Reason: v1alpha1.ReasonDestinationNotReady,
+}
 
 // defaultRegion applies to an S3 destination that names none.
 const defaultRegion = "us-east-1"
@@ -54,14 +56,14 @@ func (a Access) Destination(ctx context.Context, spec v1alpha1.Destination, fold
 	} else {
 		to.S3 = &task.S3{
 			Endpoint: spec.S3.Endpoint, Region: cmp.Or(spec.S3.Region, defaultRegion), VirtualHosted: spec.S3.VirtualHosted,
-			AccessKeyID:     read(spec.S3.CredentialsSecretName, "access-key-id", "AWS_ACCESS_KEY_ID"),
-			SecretAccessKey: read(spec.S3.CredentialsSecretName, "secret-access-key", "AWS_SECRET_ACCESS_KEY"),
-			CA:              []byte(read(spec.S3.CASecretName, "ca.crt")),
+			AccessKeyID:     read(spec.S3.CredentialsSecretRef.Name, "access-key-id", "AWS_ACCESS_KEY_ID"),
+			SecretAccessKey: read(spec.S3.CredentialsSecretRef.Name, "secret-access-key", "AWS_SECRET_ACCESS_KEY"),
+			CA:              []byte(read(spec.S3.CASecretRef.Name, "ca.crt")),
 			Proxy:           spec.S3.Proxy,
-			PodIdentity:     spec.S3.CredentialsSecretName == "",
+			PodIdentity:     spec.S3.CredentialsSecretRef.Name == "",
 		}
 	}
-	to.Password = read(spec.Encryption.SecretName, "password")
+	to.Password = read(spec.Encryption.SecretRef.Name, "password")
 	return to, failure
 }
 

@@ -167,7 +167,7 @@ func (a Access) keyName(job string) string {
 }
 
 // gateKeyID waits for the user to replace a backup or a restore whose temporary key cannot be created.
-var gateKeyID = wait.Gate{Name: "KeyIDTaken", Reason: v1alpha1.ReasonSourceNotReady}
+var gateKeyID = wait.Gate{Name: "KeyIDAvailable", Reason: v1alpha1.ReasonSourceNotReady}
 
 func (c *Cluster) ensureKey(ctx context.Context, id, name string) (adminapi.Key, error) {
 	key, err := c.garage.GetKey(ctx, id)

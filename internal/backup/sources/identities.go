@@ -23,7 +23,7 @@ const maxEncodedIdentities = 704 << 10
 func (a Access) AddIdentities(ctx context.Context, t *task.Task, to v1alpha1.Destination) error {
 	// A user who cannot read Secrets can still choose the contents of a GarageKey's.
 	var password corev1.Secret
-	if err := a.readLocal(ctx, "Secret", to.Encryption.SecretName, &password); err != nil {
+	if err := a.readLocal(ctx, "Secret", to.Encryption.SecretRef.Name, &password); err != nil {
 		return err
 	}
 

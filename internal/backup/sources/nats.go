@@ -35,7 +35,7 @@ const annotationIssuedFor = "backup.holdfast.dev/issued-for"
 
 var (
 	// gateLogin waits for the user to choose a NatsConnection whose login need not be copied to another namespace.
-	gateLogin = wait.Gate{Name: v1alpha1.ReasonCredentialsNotShareable}
+	gateLogin = wait.Gate{Name: "CredentialsShareable", Reason: v1alpha1.ReasonCredentialsNotShareable}
 	// gateUser waits for the auth controller to issue the temporary NatsUser of a Job.
 	gateUser = wait.Gate{Name: "TemporaryUser", Patience: wait.Brief, Reason: v1alpha1.ReasonJobPending}
 )
@@ -182,7 +182,7 @@ func (a Access) managedAccount(
 func accountOf(users []authv1beta1.NatsUser, secret string) (authv1beta1.AccountReference, error) {
 	var problem error
 	for _, user := range users {
-		userSecret := cmp.Or(user.Status.SecretName, keys.CredentialsOf(&user).Name)
+		userSecret := cmp.Or(user.Status.SecretRef.Name, keys.CredentialsOf(&user).Name)
 		if userSecret != secret || !isUnrestricted(user.Spec) {
 			continue
 		}
@@ -259,7 +259,7 @@ func (a Access) ensureUser(ctx context.Context, user *authv1beta1.NatsUser) ([]b
 	}
 
 	var secret corev1.Secret
-	err = a.Live.Get(ctx, client.ObjectKey{Namespace: user.Namespace, Name: user.Status.SecretName}, &secret)
+	err = a.Live.Get(ctx, client.ObjectKey{Namespace: user.Namespace, Name: user.Status.SecretRef.Name}, &secret)
 	return secret.Data[cmp.Or(user.Spec.Credentials.SecretKeyRef.Key, "user.creds")], err
 }
 

@@ -15,8 +15,8 @@ import (
 // to use. The ServiceAccount therefore has to allow it.
 func (a Access) CheckServiceAccount(ctx context.Context, job v1alpha1.JobTemplate, to v1alpha1.Destination) error {
 	if job.ServiceAccountName == "" {
-		if to.S3.Endpoint != "" && to.S3.CredentialsSecretName == "" {
-			return Invalid("Set one of them", "The bucket needs credentialsSecretName or spec.job.serviceAccountName")
+		if to.S3.Endpoint != "" && to.S3.CredentialsSecretRef.Name == "" {
+			return Invalid("Set one of them", "The bucket needs credentialsSecretRef or spec.job.serviceAccountName")
 		}
 		return nil
 	}

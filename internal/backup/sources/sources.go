@@ -61,13 +61,17 @@ func keyOf(ref v1alpha1.ObjectReference) client.ObjectKey {
 
 var (
 	// gateSpec waits for the user to correct a schedule or a restore.
-	gateSpec = wait.Gate{Name: v1alpha1.ReasonInvalidSpec}
+	gateSpec = wait.Gate{Name: "SpecValid", Reason: v1alpha1.ReasonInvalidSpec}
 	// gateSource waits for a NatsConnection or a GarageCluster to exist and to be usable.
-	gateSource = wait.Gate{Name: v1alpha1.ReasonSourceNotReady, Patience: resource.Patience}
+	gateSource = wait.Gate{Name: "SourceReady", Patience: resource.Patience, Reason: v1alpha1.ReasonSourceNotReady}
 	// gateGrant waits for a reference grant, or for a GarageBucket to restore into.
-	gateGrant = wait.Gate{Name: v1alpha1.ReasonReferenceNotPermitted, Patience: resource.Patience}
+	gateGrant = wait.Gate{
+		Name: "ReferencePermitted", Patience: resource.Patience, Reason: v1alpha1.ReasonReferenceNotPermitted,
+	}
 	// gateRevocation waits for a source to delete the temporary credential of a Job.
-	gateRevocation = wait.Gate{Name: v1alpha1.ReasonRevocationPending, Patience: resource.Patience}
+	gateRevocation = wait.Gate{
+		Name: "CredentialRevoked", Patience: resource.Patience, Reason: v1alpha1.ReasonRevocationPending,
+	}
 )
 
 // Invalid returns the problem of a spec that cannot work.

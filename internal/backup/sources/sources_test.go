@@ -170,16 +170,16 @@ func TestABucketWhoseMarkersAreHiddenIsNotUnowned(t *testing.T) {
 
 func TestAUserThatIsNotReadyDoesNotLendItsLogin(t *testing.T) {
 	const spec = "metadata: {name: app}, spec: {accountRef: {kind: NatsAccount, name: shop}"
-	const ready = "{" + spec + "}, status: {secretName: app-creds, conditions: [{type: Ready, status: 'True'}]}}"
-	const failing = "{" + spec + "}, status: {secretName: app-creds}}"
+	const ready = "{" + spec + "}, status: {secretRef: {name: app-creds}, conditions: [{type: Ready, status: 'True'}]}}"
+	const failing = "{" + spec + "}, status: {secretRef: {name: app-creds}}}"
 	for text, want := range map[string]string{
 		ready:                  "shop",
 		failing:                v1alpha1.ReasonSourceNotReady,
 		failing + ", " + ready: "shop",
 		"{" + spec + "}}":      v1alpha1.ReasonSourceNotReady,
 
-		"{" + spec + ", role: reader}}":                "",
-		"{" + spec + "}, status: {secretName: other}}": "",
+		"{" + spec + ", role: reader}}":                       "",
+		"{" + spec + "}, status: {secretRef: {name: other}}}": "",
 	} {
 		g := gomega.NewWithT(t)
 		var users []authv1beta1.NatsUser

@@ -261,8 +261,8 @@ func (r *Restore) detach(config object) {
 
 func isMarker(key string, _ any) bool { return strings.HasPrefix(key, markerPrefix) }
 
-// removeOwner edits and returns the metadata of a stream or consumer. A resource of the same identity can then take
-// the object back, whatever its UID. A copy under another name belongs to no resource.
+// removeOwner edits and returns the metadata of a stream or consumer. A resource of the same identity can then reclaim
+// the object, whatever its UID. A copy under another name belongs to no resource.
 func (r *Restore) removeOwner(config object) map[string]any {
 	metadata := map[string]any{}
 	maps.Copy(metadata, config.child("metadata"))

@@ -49,8 +49,8 @@ type Result struct {
 	Conflicts []Item `json:"conflicts,omitempty"`
 	// Begun is true if the Conflicts arose only after the Restore had begun to write.
 	Begun bool `json:"begun,omitempty"`
-	// HeldBy is the Kubernetes cluster that wrote the newest run.
-	HeldBy string `json:"heldBy,omitempty"`
+	// OwnerCluster is the Kubernetes cluster that wrote the newest run.
+	OwnerCluster string `json:"ownerCluster,omitempty"`
 	// Sealed has the Secrets that Inspect has chosen, under Task.ReportKey. The controller opens them as Identities.
 	Sealed     []byte          `json:"sealed,omitempty"`
 	Identities json.RawMessage `json:"identities,omitempty"`
@@ -134,8 +134,8 @@ const (
 	Differs Reason = "Differs"
 	// WouldOverwrite accompanies Result.Conflicts.
 	WouldOverwrite Reason = "WouldOverwrite"
-	// HeldByOtherCluster means that Task.Clusters does not have Result.HeldBy.
-	HeldByOtherCluster Reason = "HeldByOtherCluster"
+	// OwnedByOtherCluster means that Task.Clusters does not have Result.OwnerCluster.
+	OwnedByOtherCluster Reason = "OwnedByOtherCluster"
 	// NotRestored means that an item is empty, although an earlier schedule object has backed up data of it.
 	NotRestored Reason = "NotRestored"
 	// NoRoom means that a Copy would exceed a quota or the free space.

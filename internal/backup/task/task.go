@@ -248,8 +248,8 @@ func (r Retention) KeepsAll() bool { return r.KeepLast <= 0 && r.KeepFor <= 0 }
 // be told from a recreated schedule, so only the user can give one the runs of another.
 func (r Retention) Covers(run, writer string) bool { return writer == r.Writer || run <= r.AdoptUntil }
 
-// ReleaseToken names one copy, for this schedule object only.
-func (r Retention) ReleaseToken(item Item) string {
+// LossToken names one copy, for this schedule object only.
+func (r Retention) LossToken(item Item) string {
 	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Appendf(nil, "%s %s %s", r.Writer, item.Run, item)))
 }
 

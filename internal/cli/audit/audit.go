@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
@@ -105,14 +106,16 @@ func (r *Report) addCluster(ctx context.Context, c cluster) {
 	switch object := c.Object.(type) {
 	case *natscluster.NatsCluster:
 		c.controller = natscontroller.Owner
+		c.software = risks.NATS
 		run(ctx, r, name, c, clusterChecks)
 		run(ctx, r, name, newNATS(ctx, c, object), natsChecks)
 	case *v1beta2.GarageCluster:
 		c.controller = garagecontroller.Owner
+		c.software = risks.Garage
 		shared := clusterChecks
 		own := garageChecks
 		if object.IsEdge() {
-			shared = only(shared, "health", "requests")
+			shared = only(shared, "health", "security-fixes", "tested-version", "requests")
 			own = only(own, "network")
 		} else if object.Spec.ConnectTo != nil {
 			shared = only(shared, "health")

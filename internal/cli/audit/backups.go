@@ -59,7 +59,7 @@ func (c cluster) workingSchedules(
 // resync, and a refused login only after that backup.
 func brokenReference(ctx context.Context, reader client.Reader, one schedule) (string, error) {
 	to := one.Spec.Destination
-	for _, name := range []string{to.Encryption.SecretName, to.S3.CredentialsSecretName, to.S3.CASecretName} {
+	for _, name := range []string{to.Encryption.SecretRef.Name, to.S3.CredentialsSecretRef.Name, to.S3.CASecretRef.Name} {
 		if name == "" {
 			continue
 		}

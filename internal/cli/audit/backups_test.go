@@ -24,7 +24,7 @@ func TestAScheduleNeedsItsSecretsAndConnections(t *testing.T) {
 	}
 	one := schedule{ObjectMeta: named("nightly")}
 	password := &corev1.Secret{ObjectMeta: named("password")}
-	one.Spec.Destination.Encryption.SecretName = password.Name
+	one.Spec.Destination.Encryption.SecretRef.Name = password.Name
 	one.Status.Sources = []v1alpha1.SourceReference{
 		{Kind: "GarageCluster", ObjectReference: v1alpha1.ObjectReference{Name: "garage"}},
 		{Kind: natsv1beta1.KindNatsConnection, ObjectReference: v1alpha1.ObjectReference{Name: "demo"}},

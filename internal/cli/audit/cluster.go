@@ -38,6 +38,18 @@ var clusterChecks = []check[cluster]{
 			"Otherwise follow the remedies that the plugin's status command prints.",
 	},
 	{
+		name:    "security-fixes",
+		find:    cluster.securityFixes,
+		verdict: Warning,
+		fix:     "Upgrade the servers to the newest patch release.",
+	},
+	{
+		name:    "tested-version",
+		find:    cluster.testedVersion,
+		verdict: Warning,
+		fix:     "Upgrade the operator and this plugin to a release that is tested with the servers' version.",
+	},
+	{
 		name:    "durability",
 		find:    cluster.durability,
 		verdict: Failed,
@@ -108,6 +120,7 @@ type cluster struct {
 	status.Cluster
 	session    *kube.Session
 	controller string
+	software   risks.Server
 }
 
 func (c cluster) health(ctx context.Context) (string, error) {

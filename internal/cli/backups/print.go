@@ -54,7 +54,7 @@ func (l Listing) printInventory(p *view.Printer) {
 
 	held := [][]string{{"KIND", "NAME", "RUN", "SIZE", "REASON", "TOKEN"}}
 	for _, c := range l.Held {
-		held = append(held, []string{c.Kind, ItemName(c.Item), c.Run, msgfmt.Size(c.Bytes), c.Reason, c.ReleaseToken})
+		held = append(held, []string{c.Kind, ItemName(c.Item), c.Run, msgfmt.Size(c.Bytes), c.Reason, c.LossToken})
 	}
 	if len(l.Copies) > 0 {
 		p.Heading("Last verified copies")
@@ -66,8 +66,8 @@ func (l Listing) printInventory(p *view.Printer) {
 
 	p.Heading("Expired copies that are held")
 	p.Table(held)
-	if l.Held[0].ReleaseToken != "" {
-		release := consent.Consent{On: l.schedule, Key: v1alpha1.AnnotationAcceptCopyLoss, Token: l.Held[0].ReleaseToken}
+	if l.Held[0].LossToken != "" {
+		release := consent.Consent{On: l.schedule, Key: v1alpha1.AnnotationAcceptCopyLoss, Token: l.Held[0].LossToken}
 		p.Line("  To discard copies at the next backup, list their tokens with commas. For the first:")
 		remedy := jobs.Lasting(release.Remedy(""))
 		p.Line("    " + wait.Quote(remedy.Command))

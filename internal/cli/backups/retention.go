@@ -69,7 +69,7 @@ func Expiring(schedule string, known []v1alpha1.Run, before, after task.Retentio
 // Released returns the held copies that the policy gives up.
 func Released(held []v1alpha1.HeldCopy, policy task.Retention) (lost loss.Loss) {
 	for _, c := range held {
-		if policy.Releases(c.ReleaseToken) {
+		if policy.Releases(c.LossToken) {
 			lost = append(lost, loss.Whole("backup", c.Run+" of "+ItemName(c.Item)))
 		}
 	}

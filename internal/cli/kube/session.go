@@ -104,7 +104,7 @@ func New(config *rest.Config, namespace string) (*Session, error) {
 	config = rest.CopyConfig(config)
 	config.QPS = requestsPerSecond
 	config.Burst = requestBurst
-	c, err := client.New(config, client.Options{Scheme: Scheme, FieldOwner: "kubectl-holdfast"})
+	c, err := client.NewWithWatch(config, client.Options{Scheme: Scheme, FieldOwner: "kubectl-holdfast"})
 	if err != nil {
 		return nil, err
 	}

@@ -151,13 +151,13 @@ var secretReferences = []struct {
 	{
 		from:     "tls",
 		key:      "cert",
-		namePath: "tls.clientCertificate.secretName",
+		namePath: "tls.clientCertificate.secretRef.name",
 		keyPath:  "tls.clientCertificate.certificateKey",
 	},
 	{
 		from:     "tls",
 		key:      "key",
-		namePath: "tls.clientCertificate.secretName",
+		namePath: "tls.clientCertificate.secretRef.name",
 		keyPath:  "tls.clientCertificate.privateKeyKey",
 	},
 }
@@ -214,7 +214,7 @@ func (c *converter) referToNewSecret(spec tree, secret string, inline tree, logi
 	refer(login == "token", "token.secretKeyRef.name", "token (from the URL)")
 	refer(login == "password", "password.secretKeyRef.name", "username and password (from the URL)")
 	refer(get[any](inline, "tls.rootCas") != nil, "tls.ca.secretKeyRef.name", "ca.crt (from spec.tls.rootCas)")
-	refer(get[any](inline, "tls.clientCert") != nil, "tls.clientCertificate.secretName",
+	refer(get[any](inline, "tls.clientCert") != nil, "tls.clientCertificate.secretRef.name",
 		"tls.crt and tls.key (from spec.tls)")
 	if len(keys) > 0 {
 		c.warn("create Secret %s with the keys %s.", secret, strings.Join(keys, ", "))

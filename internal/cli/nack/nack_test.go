@@ -98,7 +98,7 @@ func TestConvert(t *testing.T) {
 				"NatsStream s": adopts + "name: S, storage: File, connectionRef: {name: a}",
 				"NatsConnection a": `servers: ["tls://x:1", "tls://y"], credentials: {secretKeyRef: {name: c, key: f}},
 				 tls: {handshakeFirst: true, ca: {secretKeyRef: {name: pki, key: ca}},
-				 clientCertificate: {secretName: pki, certificateKey: crt, privateKeyKey: key}}`,
+				 clientCertificate: {secretRef: {name: pki}, certificateKey: crt, privateKeyKey: key}}`,
 				"NatsConnection c": `servers: ["nats://global"], nkey: {secretKeyRef: {name: k, key: s}}`,
 				"NatsConnection stream-t": `servers: ["nats://global"], jetStreamDomain: hub,
 				 password: {usernameKey: u, secretKeyRef: {name: l, key: p}}`,
@@ -114,7 +114,7 @@ func TestConvert(t *testing.T) {
 			want: map[string]string{
 				"NatsStream b": adopts + "name: S, storage: File, connectionRef: {name: stream-a}",
 				"NatsConnection stream-a": `servers: [x], credentials: {secretKeyRef: {name: stream-a-nats}},
-				 tls: {ca: {secretKeyRef: {name: stream-a-nats}}, clientCertificate: {secretName: stream-a-nats}}`,
+				 tls: {ca: {secretKeyRef: {name: stream-a-nats}}, clientCertificate: {secretRef: {name: stream-a-nats}}}`,
 				"NatsConnection stream-c": `servers: ["nats://x", "nats://z"], password: {secretKeyRef: {name: stream-c-nats}}`,
 			},
 			warnings: []string{"create Secret stream-a-nats with the keys user.creds", "username and password"},

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	eventsv1 "k8s.io/api/events/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -17,7 +16,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
@@ -47,12 +45,11 @@ func Drain(ctx context.Context, s *kube.Session, ref string, o Options) (*Reques
 		r := &Request{Cluster: cluster, Title: "Cancel the drain of " + node.Name, Outcome: "The drain is cancelled."}
 		return r.keepNode(node, fields{v1beta2.AnnotationDrain: nil})
 	}
-	return drainRequest(ctx, s, cluster, node), nil
+	return drainRequest(ctx, s.Client, cluster, node), nil
 }
 
-func drainRequest(
-	ctx context.Context, reader client.Reader, cluster *status.Cluster, node *v1beta1.GarageNode,
-) *Request {
+func drainRequest(ctx context.Context, api client.Client, cluster *status.Cluster, node *v1beta1.GarageNode) *Request {
+	history := &nodeHistory{api: api, node: node, since: node.ResourceVersion}
 	r := &Request{
 		Cluster:      cluster,
 		Title:        "Drain " + node.Name,
@@ -63,42 +60,17 @@ func drainRequest(
 		Done: func(c *status.Cluster) (bool, error) {
 			now := c.Member(node.Name)
 			if now == nil || now.Object.GetUID() != node.UID {
-				err := checkDrained(ctx, reader, node)
+				err := history.checkDrained(ctx)
 				return err == nil, err
 			}
 			if consent.Value(now.Object, v1beta2.AnnotationDrain) == "" {
 				return false, fmt.Errorf("the drain of %s was cancelled", node.Name)
 			}
+			history.advance(ctx)
 			return now.Activity == status.Drained, nil
 		},
 	}
 	return r.setAnnotationPatch(node, fields{v1beta2.AnnotationDrain: "true"})
-}
-
-// checkDrained returns an error unless the operator reported that a deleted node's drain was complete. It can delete a
-// surplus node between two polls, and no status then records the result. The events do, by the node's UID.
-func checkDrained(ctx context.Context, reader client.Reader, node *v1beta1.GarageNode) error {
-	var events eventsv1.EventList
-	ofDrains := client.MatchingFields{"reason": drain.EventReason}
-	if err := reader.List(ctx, &events, client.InNamespace(node.Namespace), ofDrains); err != nil {
-		return fmt.Errorf("%s was deleted, and the result of its drain cannot be read: %w", node.Name, err)
-	}
-
-	var last eventsv1.Event
-	for _, event := range events.Items {
-		// Removing or restoring the role ends the validity of an earlier completion.
-		decides := slices.Contains([]drain.Kind{drain.Remove, drain.Complete, drain.RestoreRole}, drain.Kind(event.Action))
-		isAboutNode := event.Related != nil && event.Related.UID == node.UID
-		if decides && isAboutNode && last.EventTime.Before(&event.EventTime) {
-			last = event
-		}
-	}
-
-	if drain.Kind(last.Action) != drain.Complete {
-		return fmt.Errorf("%s was deleted, and no event shows that its drain was complete; run: "+
-			"kubectl describe garagecluster %s -n %s", node.Name, node.Spec.ClusterRef.Name, node.Namespace)
-	}
-	return nil
 }
 
 // drainEffect explains a drain, and what then happens to the GarageNode.

@@ -1,17 +1,14 @@
 package operate
 
 import (
-	"fmt"
+	"context"
 	"strings"
 	"testing"
-	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	eventsv1 "k8s.io/api/events/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/watch"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -47,50 +44,63 @@ func TestDrainPromisesToKeepOnlyANodeThatStays(t *testing.T) {
 	}
 }
 
-func TestDeletedNodeIsDrainedOnlyIfTheOperatorSaidSo(t *testing.T) {
-	const (
-		ownUID   = "own"
-		otherUID = "other"
-	)
-	type drainEvent struct {
-		node   types.UID
-		action string
+// replayingAPI lists fixed nodes, and replays fixed changes to every watch.
+type replayingAPI struct {
+	client.WithWatch
+	nodes       v1beta1.GarageNodeList
+	changes     []watch.Event
+	watchedFrom string
+}
+
+func (a *replayingAPI) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
+	a.nodes.DeepCopyInto(list.(*v1beta1.GarageNodeList))
+	return nil
+}
+
+func (a *replayingAPI) Watch(
+	_ context.Context, _ client.ObjectList, options ...client.ListOption,
+) (watch.Interface, error) {
+	a.watchedFrom = new(client.ListOptions).ApplyOptions(options).AsListOptions().ResourceVersion
+	changes := make(chan watch.Event, len(a.changes))
+	for _, change := range a.changes {
+		changes <- change
 	}
-	removed := drainEvent{node: ownUID, action: "Remove"}
-	completed := drainEvent{node: ownUID, action: "Complete"}
+	close(changes)
+	return watch.NewProxyWatcher(changes), nil
+}
+
+func drainingNode(uid types.UID) *v1beta1.GarageNode {
+	node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "a", UID: uid, ResourceVersion: "1"}}
+	return withAnnotation(node, v1beta2.AnnotationDrain)
+}
+
+func drainedNode(uid types.UID) *v1beta1.GarageNode {
+	node := drainingNode(uid)
+	node.Status.DrainProof.NodeID = "id"
+	return node
+}
+
+func TestDeletedNodeIsDrainedOnlyIfItEndedWithAProof(t *testing.T) {
+	node := drainingNode("own")
+	started := watch.Event{Type: watch.Modified, Object: node}
+	proved := watch.Event{Type: watch.Modified, Object: drainedNode("own")}
+	deletedWithProof := watch.Event{Type: watch.Deleted, Object: drainedNode("own")}
+	deletedWithoutProof := watch.Event{Type: watch.Deleted, Object: node}
+	expired := watch.Event{Type: watch.Error, Object: &metav1.Status{Reason: metav1.StatusReasonExpired}}
 
 	for name, tc := range map[string]struct {
-		history  []drainEvent // oldest first
+		changes  []watch.Event
 		wantDone bool
 	}{
-		"completed, then unrelated events": {
-			history: []drainEvent{
-				removed, completed, {node: ownUID, action: "SetTranquility"}, {node: otherUID, action: "Remove"},
-			},
-			wantDone: true,
-		},
-		"no events":              {},
-		"another node completed": {history: []drainEvent{removed, {node: otherUID, action: "Complete"}}},
-		"role restored later":    {history: []drainEvent{completed, {node: ownUID, action: "RestoreRole"}}},
-		"a new drain began":      {history: []drainEvent{completed, removed}},
+		"completed":              {changes: []watch.Event{started, proved, deletedWithProof}, wantDone: true},
+		"deleted while draining": {changes: []watch.Event{started, deletedWithoutProof}},
+		"proof withdrawn":        {changes: []watch.Event{proved, started, deletedWithoutProof}},
+		"another node completed": {changes: []watch.Event{{Type: watch.Deleted, Object: drainedNode("other")}}},
+		"watch ended early":      {changes: []watch.Event{proved}},
+		"history expired":        {changes: []watch.Event{expired}},
 	} {
-		api := fake.NewClientBuilder().WithIndex(&eventsv1.Event{}, "reason", func(event client.Object) []string {
-			return []string{event.(*eventsv1.Event).Reason}
-		})
-		for i, event := range tc.history {
-			// The API lists by name. Descending names put the newest event first, so only the times give the order.
-			descendingName := fmt.Sprint(len(tc.history) - i)
-			api.WithObjects(&eventsv1.Event{
-				ObjectMeta: metav1.ObjectMeta{Name: descendingName},
-				EventTime:  metav1.NewMicroTime(time.Unix(int64(i+1), 0)),
-				Reason:     "StorageDrain",
-				Action:     event.action,
-				Related:    &corev1.ObjectReference{UID: event.node},
-			})
-		}
-
-		node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "a", UID: ownUID}}
-		request := drainRequest(t.Context(), api.Build(), &status.Cluster{Object: &v1beta2.GarageCluster{}}, node)
+		api := &replayingAPI{changes: tc.changes}
+		request := drainRequest(t.Context(), api, &status.Cluster{Object: &v1beta2.GarageCluster{}}, node)
 
 		for state, members := range map[string][]status.Member{
 			"node gone":      nil,
@@ -104,5 +114,29 @@ func TestDeletedNodeIsDrainedOnlyIfTheOperatorSaidSo(t *testing.T) {
 				t.Errorf("%s, %s: err = %v, want success: %t", name, state, err, tc.wantDone)
 			}
 		}
+	}
+}
+
+func TestReplayStartsAtTheLastPollThatFoundTheNode(t *testing.T) {
+	node := drainingNode("own")
+	api := &replayingAPI{changes: []watch.Event{{Type: watch.Deleted, Object: drainedNode("own")}}}
+	request := drainRequest(t.Context(), api, &status.Cluster{Object: &v1beta2.GarageCluster{}}, node)
+	draining := &status.Cluster{Members: []status.Member{{Name: node.Name, Object: node}}}
+
+	for _, nodes := range []v1beta1.GarageNodeList{
+		{ListMeta: metav1.ListMeta{ResourceVersion: "2"}, Items: []v1beta1.GarageNode{*node}},
+		{ListMeta: metav1.ListMeta{ResourceVersion: "3"}}, // deleted just after the status was read
+	} {
+		api.nodes = nodes
+		if _, err := request.Done(draining); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if _, err := request.Done(&status.Cluster{}); err != nil {
+		t.Fatal(err)
+	}
+	if api.watchedFrom != "2" {
+		t.Errorf("api.watchedFrom = %q, want 2", api.watchedFrom)
 	}
 }

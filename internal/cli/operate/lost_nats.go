@@ -35,7 +35,7 @@ func (r *Request) replaceLostServer(
 		render.PVCName(server.Name))
 
 	gone, down := r.missingServers(ctx, reader)
-	why := removal.WhyUnsupported(cluster, server.Name)
+	why := render.WhyNotRemovable(cluster, server.Name)
 	hasMetaLeader := ptr.Deref(cluster.Status.JetStream, v1beta1.JetStreamStatus{}).MetaLeader != ""
 	if !hasMetaLeader && 2*len(gone) >= len(r.Cluster.Members) {
 		why = "too few servers are left to elect a meta leader"

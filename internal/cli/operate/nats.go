@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
 func (r *Request) replaceServer(
@@ -19,7 +19,7 @@ func (r *Request) replaceServer(
 ) (*Request, error) {
 	cluster := r.Cluster.Object.(*v1beta1.NatsCluster)
 	name := member.Name
-	why := removal.WhyUnsupported(cluster, name)
+	why := render.WhyNotRemovable(cluster, name)
 	switch {
 	case o.Cancel:
 		return r.cancelServerReplacement(cluster, name)
@@ -62,7 +62,7 @@ func (r *Request) cancelServerReplacement(cluster *v1beta1.NatsCluster, name str
 	r.Effect = "This withdraws all of the cluster's replacement requests that have not begun."
 	r.Done = func(c *status.Cluster) (bool, error) {
 		now := c.Object.(*v1beta1.NatsCluster)
-		if active := removal.Active(now.Status.Removals); active != nil && active.Name == name {
+		if active := observe.ActiveRemoval(now.Status.Removals); active != nil && active.Name == name {
 			return false, fmt.Errorf("%w: the replacement of %s has begun and cannot be cancelled", ErrRefused, name)
 		}
 		return !isRequested(now, name), nil
@@ -75,7 +75,7 @@ func (r *Request) cancelServerReplacement(cluster *v1beta1.NatsCluster, name str
 // isRequested reports whether the cluster has an unprocessed replacement request, or a removal of the server.
 func isRequested(cluster *v1beta1.NatsCluster, name string) bool {
 	return metav1.HasAnnotation(cluster.ObjectMeta, v1beta1.AnnotationReplaceServer) ||
-		removal.Find(cluster.Status.Removals, name) != nil
+		observe.FindRemoval(cluster.Status.Removals, name) != nil
 }
 
 // unreplicatedStreams returns the single-replica streams of the named servers, or of all servers.

@@ -67,7 +67,7 @@ func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Opti
 
 	annotated := cluster.DeepCopy()
 	metav1.SetMetaDataAnnotation(&annotated.ObjectMeta, v1beta1.AnnotationRepairServer, name)
-	annotated.Annotations[v1beta1.AnnotationKeepReplica] = tokens
+	annotated.Annotations[v1beta1.AnnotationAcceptKeptReplica] = tokens
 	r.Preview = annotated
 	r.Loss = damage.ChosenLoss(annotated)
 	r.Effect = "The operator restarts the server with the damaged files set aside, and it copies a kept replica. " +
@@ -89,7 +89,7 @@ func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Opti
 	return r.setAnnotationPatch(cluster, fieldsOf(repair.Request(name, tokens))), nil
 }
 
-// selectDamage returns the groups that a request covers, and the value of keep-replica.
+// selectDamage returns the groups that a request covers, and the value of accept-kept-replica.
 func selectDamage(
 	cluster *v1beta1.NatsCluster, name string, keep []string,
 ) ([]v1beta1.GroupReference, string, error) {

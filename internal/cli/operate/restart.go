@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
@@ -81,7 +81,7 @@ func restartLoss(ctx context.Context, s *kube.Session, cluster *status.Cluster, 
 	if snap.Servers.Why() != "" {
 		return unknown
 	}
-	return rollout.TotalLoss(snap, rollout.Gated, names...)
+	return disruption.TotalLoss(snap, disruption.Gated, names...)
 }
 
 func restartDanger(cluster *status.Cluster, names []string) string {

@@ -156,7 +156,7 @@ func (c commit) checkMayDial(ctx context.Context, connection *natsv1beta1.NatsCo
 	spec := connection.Spec
 	for _, name := range []string{
 		spec.Credentials.SecretKeyRef.Name, spec.NKey.SecretKeyRef.Name, spec.Password.SecretKeyRef.Name,
-		spec.Token.SecretKeyRef.Name, spec.TLS.ClientCertificate.SecretName,
+		spec.Token.SecretKeyRef.Name, spec.TLS.ClientCertificate.SecretRef.Name,
 	} {
 		if name == "" {
 			continue

@@ -170,18 +170,27 @@ func (p Planner) predict(ctx context.Context, object *Object, accepted client.Ob
 	if len(object.Steps) == 0 {
 		object.Steps = defaultSteps(*object)
 	}
-	object.Steps = append(object.Steps, cautionsOf(accepted)...)
+	object.Steps.Note(preview.Caution, cautionOf(accepted))
 	p.commit.taken.add(object, accepted)
 	return nil
 }
 
-// cautionsOf returns the mistakes that the plugin's own connections would not reveal.
-func cautionsOf(object client.Object) preview.Steps {
-	connection, isConnection := object.(*natsv1beta1.NatsConnection)
-	if !isConnection || !slices.ContainsFunc(lists.Map(connection.Spec.Servers, kube.HostOf), connect.LacksNamespace) {
-		return nil
+// cautionOf returns what no preview reveals: an untested version, or an address that works only for the plugin's own
+// connections. It returns "" if there is nothing to say.
+func cautionOf(object client.Object) string {
+	switch object := object.(type) {
+	case *natscluster.NatsCluster:
+		return risks.NATS.Untested(object.Spec.Version)
+	case *v1beta2.GarageCluster:
+		return risks.Garage.Untested(risks.ImageTag(object.Spec.Image))
+	case *garagev1beta1.GarageNode:
+		return risks.Garage.Untested(risks.ImageTag(object.Spec.Image))
+	case *natsv1beta1.NatsConnection:
+		if slices.ContainsFunc(lists.Map(object.Spec.Servers, kube.HostOf), connect.LacksNamespace) {
+			return connect.NoNamespace + ". " + connect.AddNamespace + "."
+		}
 	}
-	return preview.Only(preview.Caution, connect.NoNamespace+". "+connect.AddNamespace+".")
+	return ""
 }
 
 func (p Planner) declaresNamespace(name string) bool {

@@ -116,10 +116,10 @@ func (r *Recovery) read(ctx context.Context, f *folder) error {
 // readHolder records only which Kubernetes cluster holds a folder whose data is not restored.
 func (r *Recovery) readHolder(ctx context.Context, f *folder) {
 	f.spec.Run = newestRun
-	if f.found.HeldBy == "" {
+	if f.found.OwnerCluster == "" {
 		_ = r.inspect(ctx, f) // the folder may be skipped because it cannot be read
 	}
-	f.found = task.Result{HeldBy: f.found.HeldBy}
+	f.found = task.Result{OwnerCluster: f.found.OwnerCluster}
 }
 
 func (r *Recovery) readIdentities(ctx context.Context, f *folder) error {
@@ -234,7 +234,7 @@ func (r *Recovery) inspect(ctx context.Context, f *folder) error {
 	}
 
 	var contents corev1.Secret
-	key := client.ObjectKey{Namespace: dryRun.Namespace, Name: status.ContentsSecretName}
+	key := client.ObjectKey{Namespace: dryRun.Namespace, Name: status.ContentsSecretRef.Name}
 	if err := r.Session.Get(ctx, key, &contents); err != nil {
 		return err
 	}

@@ -104,7 +104,8 @@ func (r *Recovery) createPrerequisites(ctx context.Context, schedule *v1alpha1.H
 	in := schedule.Namespace
 	needed := []string{
 		"Namespace/" + in, "PersistentVolumeClaim/" + to.PersistentVolumeClaim.ClaimName,
-		"Secret/" + to.S3.CredentialsSecretName, "Secret/" + to.S3.CASecretName, "Secret/" + to.Encryption.SecretName,
+		"Secret/" + to.S3.CredentialsSecretRef.Name, "Secret/" + to.S3.CASecretRef.Name,
+		"Secret/" + to.Encryption.SecretRef.Name,
 		"ServiceAccount/" + schedule.Spec.Job.ServiceAccountName,
 	}
 

@@ -140,7 +140,7 @@ func (r *Recovery) planSecret(ctx context.Context, secret corev1.Secret) error {
 // checkHolder refuses to restore the backups of a schedule that runs in this Kubernetes cluster, as one does after an
 // attempt that has reached the applications. The previous clusters are then those that the schedule names.
 func (r *Recovery) checkHolder(ctx context.Context, f *folder) error {
-	f.previous = string(owner.ParseCluster(f.found.HeldBy))
+	f.previous = string(owner.ParseCluster(f.found.OwnerCluster))
 	own, err := owner.ReadCluster(ctx, r.Session)
 	if err != nil {
 		return err
@@ -184,7 +184,7 @@ func (r *Recovery) askConsent(context.Context) error {
 
 	r.Printer.Heading("These backups are from Kubernetes cluster " + previous)
 	if !r.Rehearsal {
-		r.Printer.Field(view.Red, "Effect", "This cluster takes over its backup folders, and its objects on external "+
+		r.Printer.Field(view.Red, "Effect", "This cluster reclaims its backup folders, and its objects on external "+
 			"servers. If that cluster is still in use, add --rehearsal.")
 	}
 

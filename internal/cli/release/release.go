@@ -125,8 +125,7 @@ func (r Releaser) Cancel(ctx context.Context, target Target) error {
 			target.Path)
 	}
 
-	const released = false
-	if err := r.record(ctx, target, released); err != nil {
+	if err := r.record(ctx, target, false /* released */); err != nil {
 		return err
 	}
 
@@ -236,8 +235,7 @@ func readIfHarmless(ctx context.Context, api jsapi.Client, name string) (*jsapi.
 
 // stopManaging records the release, and waits until no resource has an update in flight that would restore the marker.
 func (r Releaser) stopManaging(ctx context.Context, target Target) error {
-	const released = true
-	if err := r.record(ctx, target, released); err != nil {
+	if err := r.record(ctx, target, true /* released */); err != nil {
 		return err
 	}
 
@@ -250,10 +248,8 @@ func (r Releaser) stopManaging(ctx context.Context, target Target) error {
 }
 
 func (r Releaser) awaitStop(ctx context.Context, object client.Object) error {
-	const immediate = true
-	err := wait.PollUntilContextTimeout(ctx, pollInterval, confirmTime, immediate, func(context.Context) (bool, error) {
-		return r.hasStopped(ctx, object)
-	})
+	hasStopped := func(context.Context) (bool, error) { return r.hasStopped(ctx, object) }
+	err := wait.PollUntilContextTimeout(ctx, pollInterval, confirmTime, true /* immediate */, hasStopped)
 	if wait.Interrupted(err) && ctx.Err() == nil {
 		r.Printer.Field(view.Yellow, "Warning", "The controller has not confirmed the release. If it is running, repeat "+
 			"the command once "+describe(object)+" reports Released.")

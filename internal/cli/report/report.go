@@ -76,8 +76,7 @@ func Collect(ctx context.Context, s *kube.Session, serverLogs bool) (*Bundle, er
 
 	b := &Bundle{session: s, files: map[string]string{}, collected: map[types.UID]bool{}}
 	b.note(summary.AddResources(ctx, s))
-	const allSchedules = true
-	b.note(summary.AddBackups(ctx, s, allSchedules))
+	b.note(summary.AddBackups(ctx, s, true /* allSchedules */))
 	var text strings.Builder
 	summary.Print(view.New(&text))
 	b.files["status.txt"] = text.String()

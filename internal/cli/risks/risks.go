@@ -1,4 +1,4 @@
-// Package risks states what the settings of an object can lose in a power cut.
+// Package risks states what the settings of an object can lose in a power cut, and what a server's version means.
 package risks
 
 import (

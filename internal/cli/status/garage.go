@@ -73,7 +73,7 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 	}
 
 	c.warnIf(cluster.Status.Conditions, metav1.ConditionTrue, v1beta2.ConditionQuorumAtRisk,
-		v1beta2.ConditionPeerUnreachable, v1beta2.ConditionDiskPressure, v1beta2.ConditionReplicasColocated,
+		v1beta2.ConditionPeerUnreachable, v1beta2.ConditionStoragePressure, v1beta2.ConditionReplicasColocated,
 		v1beta2.ConditionGatewayTombstones)
 	if !c.gatewaysAreJoining() {
 		c.warnIf(cluster.Status.Conditions, metav1.ConditionTrue, v1beta2.ConditionGatewayLayoutDegraded)

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
 )
 
@@ -59,7 +59,7 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 	c.warnIf(conditions, metav1.ConditionTrue, v1beta1.ConditionStoragePressure, v1beta1.ConditionReplicasColocated,
 		v1beta1.ConditionSettingsIgnored)
 	c.warnIf(conditions, metav1.ConditionFalse,
-		v1beta1.ConditionGatewaysConnected, v1beta1.ConditionLeafnodesConnected, v1beta1.ConditionPodMonitorReady)
+		v1beta1.ConditionGatewaysConnected, v1beta1.ConditionLeafnodesConnected, v1beta1.ConditionMonitoringReady)
 	c.Warnings = append(c.Warnings, risks.OfServers(cluster)...)
 	return c.warnOfDeletedPVCs(ctx, reader, cluster.Status.Removals)
 }
@@ -108,7 +108,9 @@ func (c *Cluster) setNATSHealth(conditions []metav1.Condition, servers []v1beta1
 // noteLostReplicas keeps a cluster Degraded until a lost server's successor has its replicas. Settled ignores that,
 // because the groups have dropped the lost member.
 func (c *Cluster) noteLostReplicas(removals []v1beta1.RemovalStatus) {
-	lost := lists.Find(removals, func(entry v1beta1.RemovalStatus) bool { return ptr.Deref(entry.AcceptDataLoss, false) })
+	lost := lists.Find(removals, func(entry v1beta1.RemovalStatus) bool {
+		return ptr.Deref(entry.AcceptServerLoss, false)
+	})
 	if lost != nil && (c.Health == Healthy || c.Health == Changing) {
 		c.Health = Degraded
 		c.Summary = "the replicas that " + lost.Name + " lost are not restored yet"
@@ -141,7 +143,7 @@ func (c *Cluster) warnOfDeletedPVCs(ctx context.Context, reader client.Reader, r
 
 	for _, pvc := range pvcs.Items {
 		server := pvc.Labels[v1beta1.LabelServer]
-		if pvc.DeletionTimestamp != nil && c.Member(server) != nil && removal.Find(removals, server) == nil {
+		if pvc.DeletionTimestamp != nil && c.Member(server) != nil && observe.FindRemoval(removals, server) == nil {
 			c.Warnings = append(c.Warnings, fmt.Sprintf("PVC %s is being deleted, so the next Pod of %s starts with an "+
 				"empty volume. Replicated streams are then copied from the other servers.", pvc.Name, server))
 		}
@@ -166,7 +168,7 @@ func natsMember(cluster v1beta1.NatsClusterStatus, server v1beta1.ServerStatus) 
 	}
 
 	rollout := ptr.Deref(cluster.Rollout, v1beta1.RolloutStatus{})
-	entry := removal.Find(cluster.Removals, server.Name)
+	entry := observe.FindRemoval(cluster.Removals, server.Name)
 	copies := lists.Filter(wait.Of(cluster.Waits, wait.Health), isLongWork)
 	switch {
 	case entry != nil:
@@ -189,11 +191,11 @@ func (m *Member) markPlannedServer(cluster v1beta1.NatsClusterStatus, server v1b
 		return
 	}
 
-	entry := removal.Find(cluster.Removals, m.Name)
+	entry := observe.FindRemoval(cluster.Removals, m.Name)
 	switch {
 	case entry != nil:
 		isPastEvacuation := entry.Phase != v1beta1.RemovalRequested && entry.Phase != v1beta1.RemovalEvacuating
-		m.planned = isPastEvacuation && !ptr.Deref(entry.AcceptDataLoss, false)
+		m.planned = isPastEvacuation && !ptr.Deref(entry.AcceptServerLoss, false)
 	case ptr.Deref(server.Joining, false):
 		m.planned = true
 		m.Activity = joining

@@ -138,8 +138,8 @@ func (s *syncer) checkReserved(ctx context.Context, name string) error {
 	for _, from := range holders {
 		isLeavingElsewhere := from.Namespace != s.bucket.Namespace && aliasOf(&from) != name
 		if s.IsTenant() && isLeavingElsewhere && s.heirOf(ctx, &from) != nil {
-			const mayAdopt = false // so the remedy needs no bucket ID
-			return nameTaken(name, "", mayAdopt)
+			// Without adoption, the remedy needs no bucket ID.
+			return nameTaken(name, "", false /* mayAdopt */)
 		}
 	}
 	return err
@@ -217,7 +217,7 @@ func (s *syncer) checkAliasIsFree(ctx context.Context) error {
 	isNew := !hasBucket(s.bucket)
 	if isNew && s.hasIdentity(other) { // the list was out of date
 		s.Inventory.Invalidate(s.Identity())
-		return resource.ErrStale
+		return resource.ErrReadAgain
 	}
 	return nameTaken(s.alias(), other.ID, isNew)
 }

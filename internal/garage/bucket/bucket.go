@@ -93,7 +93,7 @@ type syncer struct {
 	isNew bool
 }
 
-// hasBucket reports whether the status names a bucket that the GarageBucket has created, adopted or taken back.
+// hasBucket reports whether the status names a bucket that the GarageBucket has created, adopted or reclaimed.
 func hasBucket(bucket *v1beta1.GarageBucket) bool { return bucket.Status.BucketID != "" }
 
 // syncWithRoute updates the website's route even if the bucket has a problem, because a grant may have been withdrawn.
@@ -185,7 +185,7 @@ func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.Gar
 	}
 	if isRetained {
 		if id != "" {
-			s.Emit("BucketRetained", "Retained bucket %s. A GarageBucket with this name takes it back", id)
+			s.Emit("BucketRetained", "Retained bucket %s. A GarageBucket with this name reclaims it", id)
 		}
 		return nil
 	}
@@ -252,7 +252,7 @@ func (s *syncer) deleteIfHeld(ctx context.Context) error {
 }
 
 // observeHeld sets s.observed, and reports whether the GarageBucket holds that bucket. A GarageBucket that is being
-// deleted takes nothing back. It returns adminapi.ErrNoSuchBucket if there is no bucket.
+// deleted reclaims nothing. It returns adminapi.ErrNoSuchBucket if there is no bucket.
 func (s *syncer) observeHeld(ctx context.Context) (bool, error) {
 	if err := s.record(s.readMarkers(ctx)); err != nil {
 		return false, err
@@ -263,7 +263,7 @@ func (s *syncer) observeHeld(ctx context.Context) (bool, error) {
 		return verdict == owner.Held && s.hasIdentity(s.observed), nil
 	}
 	if verdict != owner.Held && verdict != owner.Unmarked {
-		s.Events.Warning(s.bucket, nil, "CleanupSkipped", "Finalize", "Nothing was deleted: the bucket has another holder")
+		s.Events.Warning(s.bucket, nil, "CleanupSkipped", "Finalize", "Nothing was deleted: the bucket has another owner")
 		return false, nil
 	}
 	return true, err

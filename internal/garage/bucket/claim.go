@@ -22,7 +22,7 @@ import (
 // gateHandover waits for the user's consent to take a bucket from an installation with another owner ID.
 var gateHandover = wait.Gate{Name: "BucketHandover", Reason: v1beta1.ReasonBucketConflict}
 
-// ensureBucket reads, takes back, adopts or creates the bucket.
+// ensureBucket reads, reclaims, adopts or creates the bucket.
 func (s *syncer) ensureBucket(ctx context.Context) error {
 	id := s.bucket.Status.BucketID
 	switch {
@@ -83,7 +83,7 @@ func (s *syncer) verdict(ctx context.Context) (owner.Verdict, error) {
 		}
 		return owner.Unmarked, s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
 	}
-	return s.Verdict("bucket "+id, marked.Identity, marked.Holder, marked.Cluster, s.bucket.Status.Holder)
+	return s.Verdict("bucket "+id, marked.Identity, marked.Holder, marked.Cluster, s.bucket.Status.OwnerUID)
 }
 
 // dropForeignID resets a status that names the bucket of another GarageBucket of this installation.
@@ -101,14 +101,14 @@ func (s *syncer) dropForeignID(ctx context.Context, verdict owner.Verdict) error
 	if err := s.SaveStatus(ctx); err != nil {
 		return err
 	}
-	return resource.ErrStale
+	return resource.ErrReadAgain
 }
 
-// hold checks that the GarageBucket may change the observed bucket, and takes it back if the status has no journal.
+// hold checks that the GarageBucket may change the observed bucket, and reclaims it if the status has no journal.
 func (s *syncer) hold(ctx context.Context) error {
 	status := &s.bucket.Status
 	verdict, refusal := s.verdict(ctx)
-	isCurrent := verdict == owner.Held && status.Holder == s.Holder() && status.BucketID == s.observed.ID
+	isCurrent := verdict == owner.Held && status.OwnerUID == s.Holder() && status.BucketID == s.observed.ID
 	takesBack := refusal == nil && !isCurrent && verdict != owner.Unmarked
 	if !takesBack {
 		if err := s.dropForeignID(ctx, verdict); err != nil {
@@ -128,7 +128,7 @@ func (s *syncer) hold(ctx context.Context) error {
 		return err
 	}
 
-	s.Emit(managed.EventReclaimed, "Took back bucket %s", s.observed.ID)
+	s.Emit(managed.EventReclaimed, "Reclaimed bucket %s", s.observed.ID)
 	if id := s.bucket.Spec.BucketID; id != "" && id != s.observed.ID {
 		s.Events.Warning(s.bucket, nil, "BucketReplaced", "Reclaim", "Bucket "+id+" no longer exists, and bucket "+
 			s.observed.ID+" has its name and its marker. Remove spec.bucketId, or set it to the new ID")
@@ -191,7 +191,7 @@ func (s *syncer) mark(ctx context.Context, want marker.Bucket) error {
 // isLeftover reports whether the observed bucket was retained before the GarageBucket existed and chose another.
 func (s *syncer) isLeftover() bool {
 	marked := marker.OfBucket(s.observed)
-	return s.bucket.Status.Holder == s.Holder() && marked.Holder != s.Holder() &&
+	return s.bucket.Status.OwnerUID == s.Holder() && marked.Holder != s.Holder() &&
 		marked.Serial < s.bucket.CreationTimestamp.Unix()
 }
 
@@ -203,7 +203,7 @@ func (s *syncer) findReplacement(ctx context.Context) (bool, error) {
 	return found && (s.bucket.Spec.BucketID == "" || slices.Contains(s.observed.GlobalAliases, s.alias())), err
 }
 
-// replaceMissing handles a bucket in the status that no longer exists. It takes back a restored bucket, recreates one
+// replaceMissing handles a bucket in the status that no longer exists. It reclaims a restored bucket, recreates one
 // that was empty, and otherwise reports the loss.
 func (s *syncer) replaceMissing(ctx context.Context, id string) error {
 	// The status may be older than the bucket that replaced this one.

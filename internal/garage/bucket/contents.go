@@ -32,7 +32,7 @@ var (
 	// gateS3 waits for the S3 endpoint through which the operator deletes objects.
 	gateS3 = wait.Gate{Name: "BucketS3Access", Patience: wait.Brief, Reason: v1beta1.ReasonBucketNotEmpty}
 	// gateRemainder waits for the removal of what is left in a bucket after its objects were deleted.
-	gateRemainder = wait.Gate{Name: "BucketRemainder", Patience: wait.Brief, Reason: v1beta1.ReasonBucketNotEmpty}
+	gateRemainder = wait.Gate{Name: "BucketRemainderRemoved", Patience: wait.Brief, Reason: v1beta1.ReasonBucketNotEmpty}
 	// gateUnfenced waits for Garage to accept uploads again in a bucket whose deletion was stopped.
 	gateUnfenced = wait.Gate{Name: "BucketQuotaRestored", Patience: wait.Brief, Reason: v1beta1.ReasonReconcileFailed}
 )
@@ -98,8 +98,7 @@ func (s *syncer) deleteContents(ctx context.Context, managers []v1beta1.GarageBu
 	}
 
 	s.fillStatus()
-	const hasDeleted = false
-	return s.stillEmptying(hasDeleted)
+	return s.stillEmptying(false /* hasDeleted */)
 }
 
 // stillEmptying returns the Problem between two turns. Garage's count can be wrong, so a turn that has deleted objects
@@ -271,8 +270,7 @@ func (s *syncer) deleteObjects(ctx context.Context, objects s3api.Bucket) error 
 		}
 		s.Inventory.NoteDeleted(s.bucket, keys[len(keys)-1])
 	}
-	const hasDeleted = true
-	return s.stillEmptying(hasDeleted)
+	return s.stillEmptying(true /* hasDeleted */)
 }
 
 // stopEmptying makes the observed bucket usable again, if the deletion of its objects is running. The expired key keeps
@@ -320,7 +318,7 @@ func (s *syncer) connect(ctx context.Context) error {
 func (s *syncer) warnOfLeftover(gone error) {
 	left := "Nothing was deleted in Garage"
 	if mayBeFenced(s.bucket) {
-		left = "The bucket stays in Garage. It may lack objects, and refuse uploads until a GarageBucket takes it back"
+		left = "The bucket stays in Garage. It may lack objects, and refuse uploads until a GarageBucket reclaims it"
 	}
 	s.Events.Warning(s.bucket, nil, "CleanupSkipped", "Finalize", left+": "+gone.Error())
 }
@@ -328,7 +326,7 @@ func (s *syncer) warnOfLeftover(gone error) {
 // abandon returns the way out for a bucket that may be fenced, while Garage does not answer.
 func (s *syncer) abandon() wait.Remedy {
 	patch := `{` + withoutCancellation + `,"spec":{"deletionPolicy":"Retain"}}`
-	return wait.Do("To leave a bucket that may refuse uploads until a GarageBucket takes it back, run",
+	return wait.Do("To leave a bucket that may refuse uploads until a GarageBucket reclaims it, run",
 		wait.Kubectl("patch", s.bucket, "--type=merge", "-p", patch)...)
 }
 
@@ -385,7 +383,7 @@ func (s *syncer) resolveStoppedDeletion(ctx context.Context) error {
 		return nil
 	}
 
-	accept := consent.Consent{On: s.bucket, Key: v1beta1.AnnotationAcceptObjectLoss, Token: journal.KeyID}
+	accept := consent.Consent{On: s.bucket, Key: v1beta1.AnnotationDismissLostObjects, Token: journal.KeyID}
 	if !accept.Given() {
 		return resource.Stalled(v1beta1.ReasonPartlyDeleted, partlyDeleted).
 			With(accept.Remedy("Restore what you need from a backup that is older than the deletion, and then run"))
@@ -395,6 +393,6 @@ func (s *syncer) resolveStoppedDeletion(ctx context.Context) error {
 	if err := s.Garage.DeleteKey(ctx, journal.KeyID); err != nil {
 		return err
 	}
-	s.Emit("ObjectLossAccepted", "Deleted key %s, which recorded the stopped deletion", journal.KeyID)
-	return resource.ErrStale // the observation still has that key
+	s.Emit("LostObjectsDismissed", "Deleted key %s, which recorded the stopped deletion", journal.KeyID)
+	return resource.ErrReadAgain // the observation still has that key
 }

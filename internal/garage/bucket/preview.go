@@ -64,7 +64,7 @@ func checkAdoption(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) error
 			"GarageBucket is Ready"))
 }
 
-// unblockSettings removes from status.blockedSettings the settings that were edited since the bucket was taken back, or
+// unblockSettings removes from status.blockedSettings the settings that were edited since the bucket was reclaimed, or
 // that discard nothing. It returns the declared settings that may be applied, and a Problem for the others.
 func unblockSettings(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) (allowed []string, blocked error) {
 	var lost loss.Loss
@@ -87,7 +87,7 @@ func unblockSettings(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) (al
 	}
 
 	return allowed, resource.Stalled(v1beta1.ReasonAdoptionBlocked,
-		"The bucket was taken back without applying %s, which would discard %s.", msgfmt.Names(fields),
+		"The bucket was reclaimed without applying %s, which would discard %s.", msgfmt.Names(fields),
 		withoutCounts(lost)).
 		With(wait.EditSpec("Make the spec match the bucket. Any later edit of a listed field is applied"))
 }
@@ -207,7 +207,7 @@ func previewName(
 	case err != nil:
 		return preview.Only(preview.Unknown, "The name "+alias+" may be taken: "+err.Error())
 	case !hasBucket(bucket) && marker.OfBucket(named).Identity == identity.Digest():
-		return nil // a take-back, although the list was too large to read
+		return nil // a reclaim, although the list was too large to read
 	}
 
 	other := managerOf(named.ID)

@@ -33,8 +33,8 @@ func (s *syncer) configure(ctx context.Context) error {
 	})
 
 	status.BucketID = s.observed.ID
-	status.Holder = s.Holder()
-	status.GlobalAlias = cmp.Or(status.GlobalAlias, cmp.Or(existing...)) // a bucket that was taken back has its old name
+	status.OwnerUID = s.Holder()
+	status.GlobalAlias = cmp.Or(status.GlobalAlias, cmp.Or(existing...)) // a bucket that was reclaimed has its old name
 	status.ManagedGlobalAliases = union(existing, s.alias())
 	status.ManagedSettings = union(status.ManagedSettings, append(allowed, s.imposedSettings()...)...)
 	if err := s.saveJournal(ctx); err != nil {
@@ -97,7 +97,7 @@ func (s *syncer) syncMarker(ctx context.Context) error {
 	want.Serial = has.Serial
 	if want != has && !s.isFresh { // a copy may have taken the bucket in the meantime
 		s.Buckets.Forget(s.Target, s.observed.ID)
-		return resource.ErrStale
+		return resource.ErrReadAgain
 	}
 	return s.mark(ctx, want)
 }

@@ -118,7 +118,7 @@ func (w Writer) apply(ctx context.Context, route Route) (*unstructured.Unstructu
 	return live, w.Applier.Reader.Get(ctx, client.ObjectKeyFromObject(live), live)
 }
 
-// reclaim returns the owner's object of the given kind, or nil. It takes the object back if it is the owner's orphan.
+// reclaim returns the owner's object of the given kind, or nil. It reclaims the object if it is the owner's orphan.
 func (w Writer) reclaim(ctx context.Context, kind string) (*unstructured.Unstructured, error) {
 	live := w.empty(kind)
 	err := w.Applier.Reader.Get(ctx, client.ObjectKeyFromObject(live), live)

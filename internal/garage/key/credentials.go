@@ -25,7 +25,7 @@ import (
 
 var (
 	// gateOverlap waits for the overlap of the previous rotation to end.
-	gateOverlap = wait.Gate{Name: v1beta1.ReasonRotationPending, Patience: wait.Measured}
+	gateOverlap = wait.Gate{Name: "OverlapEnded", Patience: wait.Measured, Reason: v1beta1.ReasonRotationPending}
 	// gateReleased waits for another GarageKey to give up a key.
 	gateReleased = wait.Gate{Name: "KeyReleased", Patience: resource.Patience, Reason: v1beta1.ReasonKeyConflict}
 	// gateHandover waits for the user's consent to take a key from an installation with another owner ID.
@@ -64,7 +64,7 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 		if end, started := policy.OverlapEnd(s.key); started {
 			overlap = overlap.Until(end)
 		}
-		endNow := wait.EditSpec("To end it now, set spec.rotation.overlapSeconds to 0").
+		endNow := wait.EditSpec("To end it now, set spec.rotation.overlap to 0s").
 			Discarding(loss.Whole("key", previous))
 		s.declared.note(resource.Blocked(overlap).With(endNow))
 	default:
@@ -81,7 +81,7 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 
 	journal := s.declared.journal(s.key)
 	status.SharedBucketIDs = s.sharedBuckets(ctx, journal)
-	status.Holder = s.Holder()
+	status.OwnerUID = s.Holder()
 	status.ManagedGrants = journal
 	status.ManagedCreateBucket = s.key.Spec.Permissions.CreateBucket
 	if err := s.SaveStatus(ctx); err != nil {

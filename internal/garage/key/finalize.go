@@ -30,14 +30,14 @@ func finalize(ctx context.Context, session *managed.Session, key *v1beta1.Garage
 	}
 	if err := e.ConnectToRevoke(ctx, key.Spec.ClusterRef); err != nil {
 		if gone := e.CheckClusterExists(ctx, key.Spec.ClusterRef); gone != nil {
-			return e.abandon(ctx, key.Status.Holder, gone.Error())
+			return e.abandon(ctx, key.Status.OwnerUID, gone.Error())
 		}
 		return managed.Skippable(err)
 	}
 
 	err := e.prepareDeletion(ctx)
 	switch {
-	case resource.ReasonOf(err) == v1beta1.ReasonDisplaced || resource.ReasonOf(err) == owner.ReasonHeldByOtherCluster:
+	case resource.ReasonOf(err) == v1beta1.ReasonDisplaced || resource.ReasonOf(err) == owner.ReasonOwnedByOtherCluster:
 		e.Events.Warning(key, nil, "CleanupSkipped", "Finalize", "Nothing was deleted: another resource manages the key")
 		return nil
 	case err != nil:
@@ -65,7 +65,7 @@ func finalize(ctx context.Context, session *managed.Session, key *v1beta1.Garage
 	return managed.Skippable(failed)
 }
 
-// prepareDeletion takes back a key that the status does not name, unless an earlier GarageKey retained it.
+// prepareDeletion reclaims a key that the status does not name, unless an earlier GarageKey retained it.
 func (e editor) prepareDeletion(ctx context.Context) error {
 	if !hasOwnStatus(e.key) {
 		own, err := e.findOwn(ctx, e.key.Status.AccessKeyID, e.Started)
@@ -95,7 +95,7 @@ func (e editor) retain(ctx context.Context) error {
 
 	// The policy may have changed together with the deletion, which itself adds one generation.
 	sawLastSpec := ptr.Deref(e.key.Status.ObservedGeneration, 0) >= e.key.Generation-1
-	isApplied := sawLastSpec && e.key.Status.Holder != "" && e.key.Status.Phase == v1beta1.PhaseReady
+	isApplied := sawLastSpec && e.key.Status.OwnerUID != "" && e.key.Status.Phase == v1beta1.PhaseReady
 	if !isApplied {
 		if err := e.markRetained(ctx); err != nil {
 			e.Events.Warning(e.key, nil, "RetentionNotRecorded", "Finalize", "Unless Garage already has the policy Retain, "+
@@ -132,7 +132,7 @@ func isManagedElsewhere(key *v1beta1.GarageKey) bool {
 	if ready == nil {
 		return false
 	}
-	neverHeld := ready.Reason == owner.ReasonHeldByOtherCluster && !hasOwnStatus(key)
+	neverHeld := ready.Reason == owner.ReasonOwnedByOtherCluster && !hasOwnStatus(key)
 	return ready.Reason == v1beta1.ReasonDisplaced || neverHeld
 }
 

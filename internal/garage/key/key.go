@@ -56,7 +56,7 @@ var bucketChanges = predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 	summary := func(b *v1beta1.GarageBucket) any {
 		s := b.Status
 		return [...]any{
-			b.UID, b.Generation, isCreated(*b), isReleased(*b), s.BucketID, s.GlobalAlias, s.Holder, s.Phase, s.WebsiteURL,
+			b.UID, b.Generation, isCreated(*b), isReleased(*b), s.BucketID, s.GlobalAlias, s.OwnerUID, s.Phase, s.WebsiteURL,
 		}
 	}
 	return summary(e.ObjectOld.(*v1beta1.GarageBucket)) != summary(e.ObjectNew.(*v1beta1.GarageBucket))

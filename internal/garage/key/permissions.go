@@ -38,7 +38,7 @@ func (s *syncer) checkpoint(ctx context.Context) error {
 		s.checkedAt = time.Now()
 	}
 	if s.isInterrupted {
-		return resource.ErrStale
+		return resource.ErrReadAgain
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (s *syncer) checkNotHidden() error {
 
 // skips reports whether the error is about another Kubernetes cluster's bucket that the spec does not name.
 func (d declaration) skips(id string, err error) bool {
-	return resource.ReasonOf(err) == owner.ReasonHeldByOtherCluster && !slices.Contains(d.required, id)
+	return resource.ReasonOf(err) == owner.ReasonOwnedByOtherCluster && !slices.Contains(d.required, id)
 }
 
 func isRejected(err error) bool {

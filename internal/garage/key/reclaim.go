@@ -22,7 +22,7 @@ func hasKeyID(key *v1beta1.GarageKey) bool { return key.Status.AccessKeyID != ""
 // hasOwnStatus reports whether the status names a key and was not restored from another incarnation. A takeover from
 // garage-operator leaves a status without a holder.
 func hasOwnStatus(key *v1beta1.GarageKey) bool {
-	return hasKeyID(key) && (key.Status.Holder == "" || key.Status.Holder == marker.Holder(key))
+	return hasKeyID(key) && (key.Status.OwnerUID == "" || key.Status.OwnerUID == marker.Holder(key))
 }
 
 func (e editor) label() string { return cmp.Or(e.key.Spec.Name, e.key.Name) }
@@ -58,7 +58,7 @@ func (e editor) verdict(ctx context.Context, key adminapi.Key) (owner.Verdict, e
 	marked := marker.OfKey(key)
 	switch {
 	case !marked.IsZero():
-		return e.Verdict("key "+key.ID, marked.Identity.Digest(), marked.Holder, marked.Cluster, e.key.Status.Holder)
+		return e.Verdict("key "+key.ID, marked.Identity.Digest(), marked.Holder, marked.Cluster, e.key.Status.OwnerUID)
 	case key.ID == "": // Garage does not have the key
 		return owner.Unmarked, nil
 	case e.WasHeld(e.key, "key "+key.ID) || policy.MayResume(key, e.key.Namespace):
@@ -107,7 +107,7 @@ func withIdentity(all []adminapi.Key, identity owner.Identity, spec v1beta1.Gara
 	return own
 }
 
-// findOwn returns the listed key that the GarageKey would take back, or the zero value. A Secret only chooses between
+// findOwn returns the listed key that the GarageKey would reclaim, or the zero value. A Secret only chooses between
 // several keys with the identity. The list is newer than the given time.
 func (e editor) findOwn(ctx context.Context, inSecret string, after time.Time) (adminapi.Key, error) {
 	all, err := e.Inventory.Keys(ctx, e.Garage, after)
@@ -127,11 +127,11 @@ func (e editor) findOwn(ctx context.Context, inSecret string, after time.Time) (
 }
 
 // takeBack makes the GarageKey the holder of a key with its identity, and rebuilds the status from the marker. It
-// returns ErrStale, so that the next reconcile starts with the revocations.
+// returns ErrReadAgain, so that the next reconcile starts with the revocations.
 func (e editor) takeBack(ctx context.Context, id string) error {
 	unlock := e.Inventory.TryLock(id)
 	if unlock == nil {
-		return resource.ErrStale
+		return resource.ErrReadAgain
 	}
 	defer unlock()
 
@@ -150,7 +150,7 @@ func (e editor) takeBack(ctx context.Context, id string) error {
 	label, marked := marker.SplitKey(key.Name)
 	if marked.Identity != e.Identity() { // the list is out of date
 		e.Inventory.Invalidate(e.Identity())
-		return resource.ErrStale
+		return resource.ErrReadAgain
 	}
 
 	previous, previousErr := e.previousKey(ctx, marked.Previous)
@@ -166,12 +166,12 @@ func (e editor) takeBack(ctx context.Context, id string) error {
 		return err
 	}
 
-	e.Emit(managed.EventReclaimed, "Took back key %s", id)
+	e.Emit(managed.EventReclaimed, "Reclaimed key %s", id)
 	e.key.Status = v1beta1.GarageKeyStatus{
 		ResourceStatus:      e.key.Status.ResourceStatus,
 		SecretRef:           e.key.Status.SecretRef,
 		AccessKeyID:         id,
-		Holder:              e.Holder(),
+		OwnerUID:            e.Holder(),
 		ReclaimedAt:         managed.Timestamp(e.Clock.Now()),
 		ManagedCreateBucket: marked.CreateBucket,
 		RotationRevision:    marked.Revision,
@@ -188,7 +188,7 @@ func (e editor) takeBack(ctx context.Context, id string) error {
 	if err := e.ClearReclaim(ctx); err != nil {
 		return err
 	}
-	return resource.ErrStale
+	return resource.ErrReadAgain
 }
 
 func (e editor) rename(ctx context.Context, id, name string) error {
@@ -211,14 +211,14 @@ func (e editor) previousKey(ctx context.Context, id string) (*v1beta1.PreviousKe
 	return &v1beta1.PreviousKey{AccessKeyID: id, ReplacedAt: managed.Timestamp(started)}, nil
 }
 
-// reclaim takes back the key of a GarageKey whose status is missing or restored.
+// reclaim reclaims the key of a GarageKey whose status is missing or restored.
 func (s *syncer) reclaim(ctx context.Context) error {
 	inSecret, _ := s.storedCredentials()
 	own, err := s.findOwn(ctx, inSecret, s.Inventory.LastMarked(s.Identity()))
 	if err != nil {
 		return err
 	}
-	if own.ID == "" { // there is no key to take back
+	if own.ID == "" { // there is no key to reclaim
 		return nil
 	}
 	if err := s.checkSameImport(ctx, own.ID); err != nil {
@@ -288,12 +288,12 @@ func (s *syncer) verify(ctx context.Context) error {
 
 	s.restoreJournal()
 	isRestored := !hasOwnStatus(s.key)
-	status.Holder = s.Holder()
+	status.OwnerUID = s.Holder()
 	if isRestored {
 		if err := s.SaveStatus(ctx); err != nil {
 			return err
 		}
-		return resource.ErrStale
+		return resource.ErrReadAgain
 	}
 	return nil
 }

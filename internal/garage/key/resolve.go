@@ -146,14 +146,14 @@ func (r *resolver) declare(ctx context.Context) declaration {
 const (
 	// queuePatience is how long a new GarageKey stays without a status while its GarageBucket has none either.
 	queuePatience = 30 * time.Second
-	// restorePatience is how long a GarageKey that took back its key waits for the other objects of a restore.
+	// restorePatience is how long a GarageKey that reclaimed its key waits for the other objects of a restore.
 	restorePatience = 30 * time.Second
 	// backlogPatience is how long such a GarageKey waits for GarageBuckets that the operator has not reached yet.
 	backlogPatience = 10 * time.Minute
 )
 
-// arrivedBuckets reports which journalled buckets have a GarageBucket, or returns nil unless the key was just taken
-// back. It must run before the references are resolved, or a GarageBucket could arrive unseen in between.
+// arrivedBuckets reports which journalled buckets have a GarageBucket, or returns nil unless the key was just
+// reclaimed. It must run before the references are resolved, or a GarageBucket could arrive unseen in between.
 func (r *resolver) arrivedBuckets(ctx context.Context) map[string]bool {
 	if at := r.key.Status.ReclaimedAt; at == nil || r.Clock.Since(at.Time) >= backlogPatience {
 		return nil

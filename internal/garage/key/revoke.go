@@ -205,7 +205,7 @@ func (e editor) revoke(ctx context.Context, obsolete policy.Access) (failed erro
 		if err := e.SaveStatus(ctx); err != nil {
 			return err
 		}
-		return resource.ErrStale
+		return resource.ErrReadAgain
 	}
 	return failed
 }

@@ -74,7 +74,7 @@ func (s *syncer) applyRecords(ctx context.Context) error {
 	_, resumes := policy.SuspensionOf(s.observed)
 	advances := returned.Grants != "" || returned.CreateBucket || resumes
 	if !s.isFresh && (updates || advances) {
-		return resource.ErrStale // the key may have been rolled back, or taken by a copy
+		return resource.ErrReadAgain // the key may have been rolled back, or taken by a copy
 	}
 	if err != nil {
 		return err

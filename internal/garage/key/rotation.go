@@ -21,7 +21,7 @@ const rotationCause = "spec.rotation.revision changed"
 // with that key could otherwise create buckets faster than they are copied.
 const maxInheritedBuckets = 100
 
-// Preview returns what applying the GarageKey would take back or discard. list returns the keys in Garage. If it fails,
+// Preview returns what applying the GarageKey would reclaim or discard. list returns the keys in Garage. If it fails,
 // as it does before the cluster exists, a new GarageKey is predicted to create a key.
 func Preview(
 	key *v1beta1.GarageKey, identity owner.Identity, list func() ([]adminapi.Key, error), site owner.Site,
@@ -29,7 +29,7 @@ func Preview(
 	if !hasKeyID(key) {
 		all, err := list()
 		if err != nil && key.Spec.Rotation.Revision != "" {
-			steps.Note(preview.Unknown, "A key that is taken back is rotated if it has another revision: "+err.Error())
+			steps.Note(preview.Unknown, "A key that is reclaimed is rotated if it has another revision: "+err.Error())
 		}
 
 		own := withIdentity(all, identity, key.Spec)

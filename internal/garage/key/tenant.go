@@ -110,7 +110,7 @@ func (s *syncer) markEarly(ctx context.Context) error {
 // tenant can edit it during the takeover. A bucket that the key has created has no global alias.
 func (s *syncer) journalUngranted(ctx context.Context) error {
 	status := &s.key.Status
-	if status.Holder != "" {
+	if status.OwnerUID != "" {
 		return nil
 	}
 
@@ -149,7 +149,7 @@ func (e editor) reportUnmarked(ctx context.Context, id string) error {
 	return problem
 }
 
-// isEvicted reports whether the GarageKey has lost the grant for its cluster. Just after a take-back, a restore may
+// isEvicted reports whether the GarageKey has lost the grant for its cluster. Just after a reclaim, a restore may
 // still create the grant. It then returns false, and schedules a reconcile for the end of restorePatience.
 func (e editor) isEvicted(ctx context.Context) bool {
 	if !isDenied(e.Authorize(ctx, v1beta2.KindGarageCluster, e.key.Spec.ClusterRef)) {

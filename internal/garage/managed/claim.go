@@ -79,7 +79,7 @@ func (s *Session) WasHeld(object Object, what string) bool {
 func (s *Session) checkVerdict(verdict owner.Verdict, what, holder string) error {
 	if verdict == owner.Displaced {
 		return resource.Stalled(v1beta1.ReasonDisplaced, "%s", s.Identity().DisplacedCause(what)).
-			With(owner.Reclaim(s.object, holder).Remedy("To take it back, run"))
+			With(owner.Reclaim(s.object, holder).Remedy("To reclaim it, run"))
 	}
 	if verdict == owner.Foreign {
 		return resource.Stalled(v1beta1.ReasonDisplaced, "Another resource, or an installation with another owner ID, "+

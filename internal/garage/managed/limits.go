@@ -80,7 +80,7 @@ func (s *Session) WithinLimit(limit *int64, count func(after time.Time) (int, er
 	tenant := owner.Identity{Kind: s.kind, Namespace: s.object.GetNamespace()}
 	unlock := s.Inventory.TryLock(tenant.String())
 	if unlock == nil {
-		return resource.ErrStale
+		return resource.ErrReadAgain
 	}
 	defer unlock()
 

@@ -66,7 +66,7 @@ type Kind[T Object] struct {
 	Revoke []func(context.Context, *Session, T) error
 }
 
-// EventReclaimed is the reason of the event for a bucket or key that was taken back.
+// EventReclaimed is the reason of the event for a bucket or key that was reclaimed.
 const EventReclaimed = "Reclaimed"
 
 var eventRules = events.Rules{
@@ -80,7 +80,7 @@ var eventRules = events.Rules{
 		v1beta1.ReasonUnsupportedByServer, v1beta1.ReasonKeyConflict, v1beta1.ReasonKeyExpired, v1beta1.ReasonTokenInUse,
 		v1beta1.ReasonAdoptionBlocked, v1beta1.ReasonDisplaced, v1beta1.ReasonEndpointUnverified,
 		v1beta1.ReasonHostnameConflict, v1beta2.ReasonExposureFailed,
-		v1beta1.ReasonGrantLimitExceeded, owner.ReasonHeldByOtherCluster, v1beta1.ReasonNoBucketMatched,
+		v1beta1.ReasonGrantLimitExceeded, owner.ReasonOwnedByOtherCluster, v1beta1.ReasonNoBucketMatched,
 		v1beta1.ReasonQuotaNearlyReached, v1beta1.ReasonQuotaReached, v1beta1.ReasonPartlyDeleted,
 	},
 }

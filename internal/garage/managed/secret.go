@@ -31,7 +31,7 @@ func (s *Session) ReadSecret(ctx context.Context, name string) (*corev1.Secret, 
 	return secret, nil
 }
 
-// ClaimSecret takes back the Secret if it is the object's orphan. It returns an apply.ForeignError if the Secret exists
+// ClaimSecret reclaims the Secret if it is the object's orphan. It returns an apply.ForeignError if the Secret exists
 // and belongs to something else.
 func (s *Session) ClaimSecret(ctx context.Context, live *corev1.Secret) error {
 	if live.UID == "" {

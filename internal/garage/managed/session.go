@@ -23,7 +23,7 @@ import (
 )
 
 // gateCluster waits for an operation of the GarageCluster, such as its creation, that does not need the user.
-var gateCluster = wait.Gate{Name: "ClusterOperation", Patience: wait.Delegated, Reason: v1beta1.ReasonClusterNotReady}
+var gateCluster = wait.Gate{Name: "NoClusterOperation", Patience: wait.Delegated, Reason: v1beta1.ReasonClusterNotReady}
 
 // clusterPoll is the retry interval while a cluster is not ready. Such a retry sends no request to Garage.
 const clusterPoll = 2 * time.Second

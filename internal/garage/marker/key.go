@@ -140,7 +140,7 @@ func OfKey(key adminapi.Key) Key {
 	return marked
 }
 
-// Current returns the ID of the key that a GarageKey without a status takes back, given the keys with its identity, or
+// Current returns the ID of the key that a GarageKey without a status reclaims, given the keys with its identity, or
 // "". It is never a key that a rotation replaced. Among the others, it is the preferred one, or else the newest.
 func Current(keys []adminapi.Key, preferred string) string {
 	var current adminapi.Key

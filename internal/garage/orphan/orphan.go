@@ -285,13 +285,13 @@ func (s *sweep) locate(ctx context.Context, key *v1beta1.GarageKey) policy.Locat
 	return policy.LocationUnknown
 }
 
-// act decides again without the cache, while no GarageKey can take the key back.
+// act decides again without the cache, while no GarageKey can reclaim the key.
 func (s *sweep) act(ctx context.Context, key adminapi.Key) error {
 	cluster := s.target.Cluster
 	identity := marker.OfKey(key).Identity
 	unlock := s.Inventory.TryLock(key.ID)
 	if unlock == nil {
-		return fmt.Errorf("GarageKey %s/%s is taking back its key", identity.Namespace, identity.Name)
+		return fmt.Errorf("GarageKey %s/%s is reclaiming its key", identity.Namespace, identity.Name)
 	}
 	defer unlock()
 
@@ -311,7 +311,7 @@ func (s *sweep) act(ctx context.Context, key adminapi.Key) error {
 			return err
 		}
 		s.Events.Warning(cluster, nil, "KeyDisabled", "Revoke",
-			describe+". The key is expired until a GarageKey with that name takes it back")
+			describe+". The key is expired until a GarageKey with that name reclaims it")
 	case policy.OrphanDelete:
 		expired, expireErr := s.garage.UpdateKey(ctx, key.ID, adminapi.KeyUpdate{Expiration: policy.LongAgo})
 		recordErr := revoked.Record(ctx, s.Client, s.Events, cluster, entry)

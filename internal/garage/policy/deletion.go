@@ -26,11 +26,11 @@ func RecreatesBucket(bucket *v1beta1.GarageBucket) bool {
 	return bucket.Spec.BucketID == "" && ptr.Deref(usage.ObjectCount, 0) == 0
 }
 
-const defaultOverlapSeconds = 3600
+const defaultOverlap = time.Hour
 
 // overlapOf returns how long both keys of a rotation work.
 func overlapOf(spec v1beta1.GarageKeySpec) time.Duration {
-	return time.Duration(ptr.Deref(spec.Rotation.OverlapSeconds, defaultOverlapSeconds)) * time.Second
+	return spec.Rotation.Overlap.Or(defaultOverlap)
 }
 
 // OverlapEnd returns when the key that a rotation replaced must stop working. It returns false if there is no such

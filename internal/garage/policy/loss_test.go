@@ -10,6 +10,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
@@ -210,9 +211,9 @@ func TestOverdue(t *testing.T) {
 	past := new(metav1.Unix(8000, 0))
 	future := new(metav1.Unix(9001, 0))
 
-	rotating := func(overlap int32, replaced *metav1.Time) func(*key) {
+	rotating := func(overlap common.WholeDuration, replaced *metav1.Time) func(*key) {
 		return func(k *key) {
-			k.Spec.Rotation.OverlapSeconds = &overlap
+			k.Spec.Rotation.Overlap = overlap
 			k.Status.PreviousKey = &v1beta1.PreviousKey{AccessKeyID: "old", ReplacedAt: replaced}
 		}
 	}
@@ -240,7 +241,7 @@ func TestOverdue(t *testing.T) {
 		"deleted": {
 			change: func(k *key) {
 				k.DeletionTimestamp = past
-				rotating(5000, past)(k)
+				rotating("5000s", past)(k)
 			},
 			want: "new old",
 		},
@@ -251,10 +252,10 @@ func TestOverdue(t *testing.T) {
 			},
 			want: "",
 		},
-		"not in Secret": {change: rotating(1, nil), want: ""},
-		"no overlap":    {change: rotating(0, nil), want: "old"},
-		"overlapping":   {change: rotating(1001, past), want: ""},
-		"overlap ended": {change: rotating(1000, past), want: "old"},
+		"not in Secret": {change: rotating("1s", nil), want: ""},
+		"no overlap":    {change: rotating("0s", nil), want: "old"},
+		"overlapping":   {change: rotating("1001s", past), want: ""},
+		"overlap ended": {change: rotating("1000s", past), want: "old"},
 	} {
 		k := &key{Status: v1beta1.GarageKeyStatus{AccessKeyID: "new"}}
 		c.change(k)

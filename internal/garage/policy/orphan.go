@@ -45,7 +45,7 @@ type Orphan struct {
 // An OrphanAction is the next step for an Orphan.
 type OrphanAction string
 
-// The steps. OrphanDisable expires the key until a GarageKey takes it back, and OrphanForget removes its records.
+// The steps. OrphanDisable expires the key until a GarageKey reclaims it, and OrphanForget removes its records.
 const (
 	OrphanIgnore  OrphanAction = "Ignore"
 	OrphanWait    OrphanAction = "Wait"

@@ -53,7 +53,7 @@ func TestDecideOrphan(t *testing.T) {
 			orphan: Orphan{HasRecord: true, IsDeleted: true, HasResource: true, Age: late},
 			want:   OrphanDisable,
 		},
-		"taken back": {orphan: Orphan{HasRecord: true, HasResource: true, IsManaged: true}, want: OrphanForget},
+		"reclaimed": {orphan: Orphan{HasRecord: true, HasResource: true, IsManaged: true}, want: OrphanForget},
 	} {
 		if got := DecideOrphan(c.orphan); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
@@ -71,7 +71,7 @@ func TestManages(t *testing.T) {
 	}{
 		"held":                        {marked: own, at: LocationHere, want: true},
 		"held through another handle": {marked: own, at: LocationUnknown, want: true},
-		"replaced before a take-back": {marked: earlier, at: LocationHere, want: true},
+		"replaced before a reclaim":   {marked: earlier, at: LocationHere, want: true},
 		"imported by an earlier one": {
 			marked: marker.Key{Holder: "earlier", Imported: true},
 			at:     LocationHere,

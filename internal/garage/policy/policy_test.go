@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 )
 
@@ -165,19 +166,19 @@ func TestOverlapEnd(t *testing.T) {
 	replaced := &v1beta1.PreviousKey{ReplacedAt: at(100)}
 	for name, c := range map[string]struct {
 		previous     *v1beta1.PreviousKey
-		overlap      *int32
+		overlap      common.WholeDuration
 		expiry, want *metav1.Time
 	}{
 		"no rotation":        {},
-		"Secret not written": {previous: &v1beta1.PreviousKey{}, overlap: new(int32(0))},
+		"Secret not written": {previous: &v1beta1.PreviousKey{}, overlap: "0s"},
 		"default":            {previous: replaced, want: at(3700)},
-		"no overlap":         {previous: replaced, overlap: new(int32(0)), want: at(100)},
+		"no overlap":         {previous: replaced, overlap: "0s", want: at(100)},
 		"earlier expiry":     {previous: replaced, expiry: at(200), want: at(200)},
 		"later expiry":       {previous: replaced, expiry: at(9000), want: at(3700)},
 	} {
 		var key v1beta1.GarageKey
 		key.Status.PreviousKey = c.previous
-		key.Spec.Rotation.OverlapSeconds = c.overlap
+		key.Spec.Rotation.Overlap = c.overlap
 		key.Spec.ExpiresAt = c.expiry
 		if end, ok := OverlapEnd(&key); ok != (c.want != nil) || ok && !end.Equal(c.want.Time) {
 			t.Errorf("%s: got %s, %t", name, end, ok)

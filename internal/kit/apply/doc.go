@@ -2,7 +2,7 @@
 //
 // It guarantees the following:
 //
-//   - An existing object is written only if the given owner controls it, or can take it back because it carries the
+//   - An existing object is written only if the given owner controls it, or can reclaim it because it carries the
 //     owner's identity and has no living controller (see Reclaim). A name alone is never enough.
 //   - Fields that are no longer rendered are removed, fields added by other clients are kept, and changes to rendered
 //     fields are reverted.

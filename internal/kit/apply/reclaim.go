@@ -31,7 +31,7 @@ func (a *Applier) Identity(resource client.Object) owner.Identity {
 //
 // If the controller may not change the owner of a Secret, resource holds it without an owner reference.
 //
-// A resource that is being deleted takes nothing back, because an orphan deletion is what removed the reference.
+// A resource that is being deleted reclaims nothing, because an orphan deletion is what removed the reference.
 // Reclaim returns a Conflict error if live changed after it was read, or if resource has been replaced.
 func (a *Applier) Reclaim(ctx context.Context, resource, live client.Object) (controlled bool, err error) {
 	identity := a.Identity(resource)

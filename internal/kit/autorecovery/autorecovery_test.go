@@ -131,12 +131,12 @@ func TestNothingIsReplaced(t *testing.T) {
 				c.Spec.Enabled = false
 				c.lose(1)
 			},
-			gates:   strings.Repeat("NodeGone ", 2),
+			gates:   strings.Repeat("NodeExists ", 2),
 			covered: false,
 		},
 		"without permission": {
 			change:  func(c *cluster) { c.Permitted = false },
-			gates:   "RecoveryPermitted NodeGone",
+			gates:   "RecoveryPermitted NodeExists",
 			covered: false,
 		},
 		"Node not ready": {change: func(c *cluster) { c.Members[0].Volume = present }, covered: false},
@@ -158,7 +158,7 @@ func TestNothingIsReplaced(t *testing.T) {
 		},
 		"two Nodes gone": {
 			change:  func(c *cluster) { c.lose(1) },
-			gates:   strings.Repeat("NodeGone OnlyOneMemberLost ", 2),
+			gates:   strings.Repeat("NodeExists OnlyOneMemberLost ", 2),
 			covered: false,
 		},
 		"all Nodes gone": {
@@ -166,43 +166,43 @@ func TestNothingIsReplaced(t *testing.T) {
 				c.lose(1)
 				c.lose(2)
 			},
-			gates:   strings.Repeat("NodeGone OnlyOneMemberLost ", 3),
+			gates:   strings.Repeat("NodeExists OnlyOneMemberLost ", 3),
 			covered: false,
 		},
 		"still connected": {
 			change:  func(c *cluster) { c.Members[0].Down = fact.Known(false) },
-			gates:   "RecoveryGracePeriod LostMemberDown",
+			gates:   "GracePeriodEnded LostMemberDown",
 			covered: true,
 		},
 		"peers silent": {
 			change:  func(c *cluster) { c.Members[0].Down = fact.Unknown[bool]("no") },
-			gates:   "RecoveryGracePeriod LostMemberDown",
+			gates:   "GracePeriodEnded LostMemberDown",
 			covered: true,
 		},
 		"another down": {
 			change:  func(c *cluster) { c.Members[2].Down = fact.Known(true) },
-			gates:   "RecoveryGracePeriod OtherMembersUp",
+			gates:   "GracePeriodEnded OtherMembersUp",
 			covered: true,
 		},
 		"another unknown": {
 			change:  func(c *cluster) { c.Members[2].Down = fact.Unknown[bool]("no") },
-			gates:   "RecoveryGracePeriod OtherMembersUp",
+			gates:   "GracePeriodEnded OtherMembersUp",
 			covered: true,
 		},
 		"another recovering": {
 			change:  func(c *cluster) { c.Busy = []string{"m2"} },
-			gates:   "RecoveryGracePeriod OtherMembersUp",
+			gates:   "GracePeriodEnded OtherMembersUp",
 			covered: true,
 		},
 		"already requested": {change: func(c *cluster) { c.Busy = []string{"m0"} }, covered: false},
 		"data only there": {
 			change:  func(c *cluster) { c.Members[0].Blockers = []wait.Wait{{}, onlyThere.Closed("x")} },
-			gates:   "NodeGone OnlyThere",
+			gates:   "NodeExists OnlyThere",
 			covered: false,
 		},
 		"survivors behind": {
 			change:  func(c *cluster) { c.Members[0].Blockers = []wait.Wait{notYet.Closed("x")} },
-			gates:   "RecoveryGracePeriod NotYet",
+			gates:   "GracePeriodEnded NotYet",
 			covered: true,
 		},
 	} {
@@ -267,7 +267,7 @@ func TestSuspensionOnlyReportsAndRestartsTheGracePeriod(t *testing.T) {
 
 	c.Suspended = true
 	c.Expect(c.run(24 * time.Hour)).To(gomega.BeEmpty())
-	c.Expect(c.gates()).To(gomega.Equal(GateNodeGone.Name))
+	c.Expect(c.gates()).To(gomega.Equal(GateNodeExists.Name))
 
 	c.Suspended = false
 	c.Expect(c.run(DefaultGracePeriod - time.Minute)).To(gomega.BeEmpty())
@@ -308,7 +308,7 @@ func TestFailedReplacementsStopForGood(t *testing.T) {
 	}
 
 	c.Expect(c.run(72 * time.Hour)).To(gomega.BeEmpty())
-	c.Expect(c.gates()).To(gomega.Equal("NodeGone RecoveryAttempts"))
+	c.Expect(c.gates()).To(gomega.Equal("NodeExists RecoveryAttemptsLeft"))
 
 	c.heal(0)
 	c.reconcile()
@@ -366,7 +366,7 @@ func TestLostMemberIsReplacedBeforeAnotherIsRepaired(t *testing.T) {
 	c.Members[0].Damaged = "stream"
 	c.lose(1)
 	c.reconcile()
-	c.Expect(c.gates()).To(gomega.Equal("OtherMembersUp RecoveryGracePeriod"))
+	c.Expect(c.gates()).To(gomega.Equal("OtherMembersUp GracePeriodEnded"))
 	c.Expect(c.run(time.Hour)).To(gomega.Equal("Replace m1"))
 }
 

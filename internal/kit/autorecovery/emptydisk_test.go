@@ -89,10 +89,10 @@ func TestNoPodIsRestartedUnlessItsMemberCouldBeRecovered(t *testing.T) {
 			gates:  "OnlyOneMemberLost OnlyOneMemberLost", //nolint:dupword // one for each member
 		},
 		"another is down": {
-			change: func(c *cluster) { c.Members[1].Down = fact.Known(true) }, gates: "RecoveryGracePeriod OtherMembersUp",
+			change: func(c *cluster) { c.Members[1].Down = fact.Known(true) }, gates: "GracePeriodEnded OtherMembersUp",
 		},
 		"still connected": {
-			change: func(c *cluster) { c.Members[0].Down = fact.Known(false) }, gates: "RecoveryGracePeriod LostMemberDown",
+			change: func(c *cluster) { c.Members[0].Down = fact.Known(false) }, gates: "GracePeriodEnded LostMemberDown",
 		},
 	} {
 		c := newCluster(t)

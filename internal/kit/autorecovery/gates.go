@@ -20,11 +20,11 @@ const (
 )
 
 var (
-	// GateNodeGone waits for the user to replace a member whose local volume is on a Node that no longer exists.
-	GateNodeGone = wait.Gate{Name: "NodeGone"}
+	// GateNodeExists waits for the user to replace a member whose local volume is on a Node that no longer exists.
+	GateNodeExists = wait.Gate{Name: "NodeExists", Reason: "NodeGone"}
 	// GateGracePeriod waits for a deleted Node to return or an empty disk to be mounted, before automatic recovery
 	// acts. The time counts from the end of the grace period.
-	GateGracePeriod = wait.Gate{Name: "RecoveryGracePeriod", Patience: wait.Startup}
+	GateGracePeriod = wait.Gate{Name: "GracePeriodEnded", Patience: wait.Startup}
 	// GatePermitted waits for the operator to be installed with the permissions that automatic recovery needs.
 	GatePermitted = wait.Gate{Name: "RecoveryPermitted"}
 	// GateLocated waits for the volume and the Node of a member that is down to be readable, which automatic recovery
@@ -38,7 +38,7 @@ var (
 	// GateOneLost waits for the user, because automatic recovery does nothing if several members are lost.
 	GateOneLost = wait.Gate{Name: "OnlyOneMemberLost"}
 	// GateAttempts waits for the user, because three automatic actions in one day have not recovered a member for good.
-	GateAttempts = wait.Gate{Name: "RecoveryAttempts"}
+	GateAttempts = wait.Gate{Name: "RecoveryAttemptsLeft"}
 	// GateSpareVolume waits for the user to create the PersistentVolumes for the successor of a member with an empty
 	// disk. Automatic recovery then continues.
 	GateSpareVolume = wait.Gate{Name: "SpareVolumeAvailable"}
@@ -213,7 +213,7 @@ func (c candidate) waits(closed []wait.Wait, covered bool) []wait.Wait {
 func (c candidate) nodeGone(closed []wait.Wait, covered bool) wait.Wait {
 	cause := fmt.Sprintf("Node %s, which has the volume of %s, no longer exists", c.member.node(), c.member.Name)
 	if !covered {
-		return GateNodeGone.Closed(cause)
+		return GateNodeExists.Closed(cause)
 	}
 
 	switch {

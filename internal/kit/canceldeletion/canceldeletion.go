@@ -1,5 +1,5 @@
 // Package canceldeletion cancels a deletion that is waiting, once the user applies the manifest again. Kubernetes
-// cannot cancel a deletion, so the object is released and created again, and its successor takes back what it had.
+// cannot cancel a deletion, so the object is released and created again, and its successor reclaims what it had.
 //
 // See docs/adr/0039-cancel-a-natscluster-deletion-by-applying.md.
 package canceldeletion

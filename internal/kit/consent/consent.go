@@ -1,8 +1,11 @@
 // Package consent reads the annotations that permit a loss or override a check, and builds the commands that set them.
 // docs/reference/annotations.md lists those annotations.
+//
+// Only a consent's token gives it. Any other value has no effect, and the wait that offers the consent reports that.
 package consent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -30,6 +33,8 @@ type Consent struct {
 	Key, Token string
 	// List means that the token and the annotation are comma-separated lists. The annotation may name further targets.
 	List bool
+	// Options are the suffixes, such as ",no-loss", of which one may follow the token.
+	Options []string
 	// Loss is what the action can discard.
 	Loss loss.Loss
 }
@@ -66,7 +71,8 @@ func (c Consent) Given() bool {
 	if value == "" || c.Token == "" {
 		return false
 	}
-	if value == c.token() {
+	option, hasToken := strings.CutPrefix(value, c.token())
+	if hasToken && (option == "" || slices.Contains(c.Options, option)) {
 		return true
 	}
 	if !c.List {
@@ -78,12 +84,24 @@ func (c Consent) Given() bool {
 	return lists.All(strings.Split(c.Token, ","), isNamed)
 }
 
-// Remedy returns the remedy of giving the consent, together with any others on the same object.
+// Ignored returns a clause that reports the annotation's value, or "" if the annotation is absent or gives the consent.
+func (c Consent) Ignored() string {
+	value, present := c.On.GetAnnotations()[c.Key]
+	if !present || c.Given() {
+		return ""
+	}
+	return fmt.Sprintf("the value %.100q of %s has no effect here", value, c.Key)
+}
+
+// Remedy returns the remedy of giving the consent, together with any others on the same object. A wait with this remedy
+// reports an annotation that has another value, so c.On should have its annotations.
 func (c Consent) Remedy(text string, others ...Consent) wait.Remedy {
 	remedy := wait.Do(text, wait.Kubectl("annotate", c.On, "--overwrite")...)
 	for _, one := range append([]Consent{c}, others...) {
 		remedy.Command = append(remedy.Command, one.Key+"="+one.token())
 		remedy = remedy.Discarding(one.Loss...)
+		one.On = c.On
+		remedy.Ignored = cmp.Or(remedy.Ignored, one.Ignored())
 	}
 	return remedy
 }

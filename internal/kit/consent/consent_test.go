@@ -14,7 +14,31 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
+
+func TestAWaitReportsEveryValueThatGivesNoConsent(t *testing.T) {
+	g := gomega.NewWithT(t)
+	offer := func(annotations map[string]string) Consent {
+		return Consent{On: Object("Pod", "ns", "p", annotations), Key: "key", Token: "a", Options: []string{",safe"}}
+	}
+	describe := func(cause string, c Consent) string {
+		return wait.Describe(wait.Gate{Name: "Accepted"}.Closed(cause).With(c.Remedy("Accept"), c.Remedy("Or accept")))
+	}
+
+	for _, annotations := range []map[string]string{nil, {"key": "a"}, {"key": "a,safe"}} {
+		g.Expect(offer(annotations).Given()).To(gomega.Equal(annotations != nil))
+		g.Expect(describe("Blocked.", offer(annotations))).To(gomega.HavePrefix("Blocked. Accept:"))
+	}
+
+	for _, value := range []string{"", "no", "false", "true", "ab", "a,", "a,save", "safe,a", ",safe", "a,safe,safe"} {
+		c := offer(map[string]string{"key": value})
+		report := `; the value "` + value + `" of key has no effect here. Accept:`
+		g.Expect(c.Given()).To(gomega.BeFalse(), value)
+		g.Expect(describe("Blocked.", c)).To(gomega.HavePrefix("Blocked" + report))
+		g.Expect(describe(strings.Repeat("long ", 1000), c)).To(gomega.ContainSubstring(report))
+	}
+}
 
 func TestOnlyTheTokenGivesConsent(t *testing.T) {
 	for _, tc := range []struct {

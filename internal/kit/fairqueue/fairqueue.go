@@ -3,14 +3,15 @@
 //
 // Every reconcile runs in a lane, and every lane belongs to a group. The busier the controller, the fewer requests
 // qualify for a worker: at first any whose lane has room, then only those of an idle lane, and finally only those of an
-// idle group. A request that waits occupies no worker, and is enqueued again when its turn comes. A worker is a
-// goroutine that ends with its reconcile. See ADR 54.
+// idle group. A request that waits occupies no worker, and is enqueued again when its turn comes. See ADR 54.
 package fairqueue
 
 import (
 	"slices"
 	"sync"
 
+	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -102,6 +103,22 @@ func New[T comparable](options controller.TypedOptions[T], laneOf func(T) Lane) 
 // ByNamespace returns a queue that has a lane for each namespace.
 func ByNamespace(options controller.Options) *Queue[reconcile.Request] {
 	return New(options, func(request reconcile.Request) Lane { return Lane{Group: request.Namespace} })
+}
+
+// Complete builds the queue's controller, in place of b.Complete. It can be called once.
+func (q *Queue[T]) Complete(b *builder.TypedBuilder[T], r reconcile.TypedReconciler[T]) error {
+	return b.WithOptions(q.controllerOptions()).Complete(r)
+}
+
+// controllerOptions returns the options of a controller that uses the queue, and has the workers for all its reserves.
+func (q *Queue[T]) controllerOptions() controller.TypedOptions[T] {
+	options := q.options
+	options.MaxConcurrentReconciles = max(q.width, sharedWorkers) + laneReserve + groupReserve + entryReserve
+	options.NewQueue = func(name string, limiter workqueue.TypedRateLimiter[T]) workqueue.TypedRateLimitingInterface[T] {
+		q.PriorityQueue = priorityqueue.New(name, func(o *priorityqueue.Opts[T]) { o.RateLimiter = limiter })
+		return q
+	}
+	return options
 }
 
 // GetWithPriority returns the next request that may run.

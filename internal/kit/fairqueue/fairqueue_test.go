@@ -38,13 +38,10 @@ func start(t *testing.T, width int) fixture {
 // run starts the queue's controller, and returns a channel that is closed when that has stopped.
 func run(ctx context.Context, t *testing.T, q *Queue[string], r reconcile.TypedFunc[string]) <-chan struct{} {
 	t.Helper()
-	var built controller.TypedController[string]
-	err := q.complete(func(options controller.TypedOptions[string]) (_ controller.TypedController[string], err error) {
-		options.Reconciler = r
-		options.SkipNameValidation = new(true)
-		built, err = controller.NewTypedUnmanaged(t.Name(), options)
-		return built, err
-	})
+	options := q.controllerOptions()
+	options.Reconciler = r
+	options.SkipNameValidation = new(true)
+	built, err := controller.NewTypedUnmanaged(t.Name(), options)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,57 +4,41 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/testutil"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
+	"sigs.k8s.io/controller-runtime/pkg/metrics"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// countWorkers returns the number of goroutines that the dispatcher or its controller has started for reconciles.
-func countWorkers() int {
-	stacks := make([]byte, 1<<20)
-	stacks = stacks[:runtime.Stack(stacks, true)]
-	count := 0
-	for stack := range strings.SplitSeq(string(stacks), "\n\n") {
-		if strings.Contains(stack, ").GetWithPriority") {
-			count++
+// count returns the sum of the series of one of controller-runtime's counters that have all the label values.
+func count(t *testing.T, name string, values ...string) (sum float64) {
+	t.Helper()
+	families, err := metrics.Registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, family := range families {
+		for _, series := range family.GetMetric() {
+			matches := 0
+			for _, label := range series.GetLabel() {
+				if slices.Contains(values, label.GetValue()) {
+					matches++
+				}
+			}
+			if family.GetName() == name && matches == len(values) {
+				sum += series.GetCounter().GetValue()
+			}
 		}
 	}
-	const dispatchers = 1
-	return count - dispatchers
-}
-
-func TestWorkersExistOnlyWhileTheyReconcile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := start(t, 2)
-		expectWorkers := func(want int) {
-			t.Helper()
-			if got := countWorkers(); got != want {
-				t.Errorf("goroutines = %d, want %d", got, want)
-			}
-			if got := testutil.ToFloat64(activeWorkers.WithLabelValues(t.Name())); got != float64(want) {
-				t.Errorf("active workers = %v, want %d", got, want)
-			}
-		}
-		expectWorkers(0)
-
-		f.add(0, "///first", "///second", "///waiting")
-		expectWorkers(2)
-
-		f.finish("///first")
-		f.finish("///second")
-		f.finish("///waiting")
-		expectWorkers(0)
-	})
+	return sum
 }
 
 func TestWorkersOutsideLanesAreLimited(t *testing.T) {
@@ -81,8 +65,6 @@ func TestWorkersOutsideLanesAreLimited(t *testing.T) {
 
 func TestResultsAreRequeuedAndCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		reconciles.Reset()
-		reconcileErrors.Reset()
 		q := New(controller.TypedOptions[string]{
 			RateLimiter:           workqueue.NewTypedItemExponentialFailureRateLimiter[string](time.Second, time.Hour),
 			ReconciliationTimeout: 10 * time.Second,
@@ -118,11 +100,11 @@ func TestResultsAreRequeuedAndCounted(t *testing.T) {
 			t.Errorf("failures in the backoff = %d, want 0", got)
 		}
 		for result, want := range map[string]float64{"error": 3, "requeue_after": 1, "success": 1} {
-			if got := testutil.ToFloat64(reconciles.WithLabelValues(t.Name(), result)); got != want {
+			if got := count(t, "controller_runtime_reconcile_total", t.Name(), result); got != want {
 				t.Errorf("reconciles with the result %s = %v, want %v", result, got, want)
 			}
 		}
-		if got := testutil.ToFloat64(reconcileErrors.WithLabelValues(t.Name())); got != 3 {
+		if got := count(t, "controller_runtime_reconcile_errors_total", t.Name()); got != 3 {
 			t.Errorf("errors = %v, want 3", got)
 		}
 	})

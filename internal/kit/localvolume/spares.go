@@ -122,13 +122,11 @@ func (s *spareSearch) lacksVolumes(ctx context.Context, member Member) (bool, er
 }
 
 func canBindAll(pvcs []corev1.PersistentVolumeClaim, volumes []*corev1.PersistentVolume) bool {
-	const delayBinding = false
-	const hasAttributesClasses = true
-
 	taken := map[string]*corev1.PersistentVolume{}
 	for _, pvc := range pvcs {
 		// It fails only for an invalid selector, which no volume matches.
-		spare, _ := storagevolume.FindMatchingVolume(&pvc, volumes, nil, taken, delayBinding, hasAttributesClasses)
+		spare, _ := storagevolume.FindMatchingVolume(&pvc, volumes, nil, taken,
+			false /* delayBinding */, true /* hasAttributesClasses */)
 		if spare == nil {
 			return false
 		}

@@ -61,8 +61,7 @@ func (o *Options) dropDeniedNamespaces(cluster *rest.Config) (*namespaceAccess, 
 		return len(a.denied) == 0, nil
 	}
 
-	const immediately = true
-	err = wait.PollUntilContextTimeout(ctx, rbacPollInterval, rbacPropagationTimeout, immediately, reviewDenied)
+	err = wait.PollUntilContextTimeout(ctx, rbacPollInterval, rbacPropagationTimeout, true /* immediate */, reviewDenied)
 	switch {
 	case err != nil && !wait.Interrupted(err):
 		return nil, fmt.Errorf("checking RBAC permissions: %w", err)

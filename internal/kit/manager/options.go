@@ -118,7 +118,7 @@ func (o *Options) Bind(flags *flag.FlagSet, leaseName string) {
 func (o *Options) BindOwnerID(flags *flag.FlagSet) {
 	o.OwnerID = owner.DefaultID
 	flags.Var(&o.OwnerID, "owner-id",
-		"name of this installation in ownership markers; a recreated resource takes back only what has the same ID")
+		"name of this installation in ownership markers; a recreated resource reclaims only what has the same ID")
 }
 
 // Validate returns an error if a parsed flag is out of range or the lease timings are inconsistent.

@@ -48,7 +48,7 @@ type Cluster struct {
 	// Objects are those that the operator would create, and Pods the templates of their Pods.
 	Objects []client.Object
 	Pods    []corev1.PodTemplateSpec
-	// Owns reports whether an existing object is the cluster's, or can be taken back.
+	// Owns reports whether an existing object is the cluster's, or can be reclaimed.
 	Owns func(client.Object) bool
 }
 

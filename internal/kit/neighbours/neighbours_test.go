@@ -46,7 +46,7 @@ func pod(name string, labels labelMap) *corev1.Pod {
 func find(t *testing.T, existing ...client.Object) Conflicts {
 	t.Helper()
 	conflicts, err := Find(t.Context(), fake.NewClientBuilder().WithObjects(existing...).Build(), Cluster{
-		System:   System{Label: "cluster", Chart: "db", Takeover: "helm", MonitoringPorts: []string{"metrics"}},
+		System:   System{Label: "cluster", Chart: "db", Takeover: "garage-helm", MonitoringPorts: []string{"metrics"}},
 		Resource: &corev1.ConfigMap{ObjectMeta: meta("demo", nil)},
 		Objects:  []client.Object{service("demo", nil, "client")},
 		Pods:     []corev1.PodTemplateSpec{{ObjectMeta: meta("", ownLabels), Spec: podSpec}},
@@ -59,7 +59,7 @@ func find(t *testing.T, existing ...client.Object) Conflicts {
 }
 
 func TestFindReportsOtherInstallations(t *testing.T) {
-	const takeover = "kubectl holdfast takeover helm old -n ns"
+	const takeover = "kubectl holdfast takeover garage-helm old -n ns"
 	scaledToZero := &appsv1.StatefulSet{ObjectMeta: meta("old", nil)}
 	scaledToZero.Spec.Template = corev1.PodTemplateSpec{ObjectMeta: meta("", chartLabels), Spec: podSpec}
 

@@ -67,7 +67,7 @@ func (c Claim) Verdict() Verdict {
 
 // DisplacedCause describes a displaced resource. what names the server object, such as "stream ORDERS".
 func (i Identity) DisplacedCause(what string) string {
-	return fmt.Sprintf("A copy of this %s in another Kubernetes cluster with owner ID %s has taken over %s, so this one "+
+	return fmt.Sprintf("A copy of this %s in another Kubernetes cluster with owner ID %s now owns %s, so this one "+
 		"changes and deletes nothing.", i.Kind, i.ID, what)
 }
 

@@ -14,17 +14,17 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// AnnotationPreviousCluster lets resources take their data from other Kubernetes clusters. It is set on the object
+// AnnotationPreviousCluster lets resources reclaim their data from other Kubernetes clusters. It is set on the object
 // through which they reach that data.
 //   - On: GarageCluster, NatsConnection, HoldfastBackupSchedule
 //   - Value: The comma-separated IDs of those clusters
 const AnnotationPreviousCluster = "holdfast.dev/previous-cluster"
 
-// ReasonHeldByOtherCluster means that the data belongs to a resource in another Kubernetes cluster.
-const ReasonHeldByOtherCluster = "HeldByOtherCluster"
+// ReasonOwnedByOtherCluster means that the data belongs to a resource in another Kubernetes cluster.
+const ReasonOwnedByOtherCluster = "OwnedByOtherCluster"
 
-// GatePreviousCluster waits for the user's consent to take data from another Kubernetes cluster.
-var GatePreviousCluster = wait.Gate{Name: "PreviousCluster", Reason: ReasonHeldByOtherCluster}
+// GateNoOtherCluster waits for the user's consent to reclaim data from another Kubernetes cluster.
+var GateNoOtherCluster = wait.Gate{Name: "NoOtherKubernetesCluster", Reason: ReasonOwnedByOtherCluster}
 
 // A Cluster identifies a Kubernetes cluster by the first eight digits of the UID of its namespace kube-system. The
 // marker of a bucket has no room for more.
@@ -77,13 +77,13 @@ func (s Site) previous() []string {
 
 // Refusal returns the wait of a resource whose data, such as "stream ORDERS", is in a cluster that is not admitted.
 func (s Site) Refusal(what string, marked Cluster) wait.Wait {
-	takeOver := consent.Consent{
+	reclaim := consent.Consent{
 		On:    s.Via,
 		Key:   AnnotationPreviousCluster,
 		Token: strings.Join(append(s.previous(), string(marked)), ","),
 	}
-	return GatePreviousCluster.Closedf("Kubernetes cluster %s holds %s, so this cluster (%s) does not use, change or "+
+	return GateNoOtherCluster.Closedf("Kubernetes cluster %s owns %s, so this cluster (%s) does not use, change or "+
 		"delete it.", marked, what, s.Cluster).With(
 		wait.Do("If both clusters are in use, give this one other names and another ownerID"),
-		takeOver.Remedy("If this cluster replaces that one, run"))
+		reclaim.Remedy("If this cluster replaces that one, run"))
 }

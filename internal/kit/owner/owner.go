@@ -1,5 +1,5 @@
 // Package owner defines the identity of a resource that survives a prune, a restore and a rebuild, and decides what a
-// resource may take back. UIDs, status and owner references are lost in all three, so they only cache this identity.
+// resource may reclaim. UIDs, status and owner references are lost in all three, so they only cache this identity.
 //
 // See docs/adr/0038-ownership-survives-recreation.md.
 package owner
@@ -18,17 +18,17 @@ import (
 const (
 	// Annotation holds the Identity of the resource that a Kubernetes object belongs to.
 	Annotation = "holdfast.dev/owner"
-	// AnnotationUID holds the UID of the resource that took a Secret back, if the API server refused the owner
+	// AnnotationUID holds the UID of the resource that reclaimed a Secret, if the API server refused the owner
 	// reference.
 	AnnotationUID = "holdfast.dev/owner-uid"
-	// AnnotationAdopt lets a resource in the same namespace take an object that does not carry its identity. The
+	// AnnotationAdopt lets a resource in the same namespace adopt an object that does not carry its identity. The
 	// controller removes it.
 	//   - On: The object, such as a PVC or a Secret
 	//   - Value: `KIND/NAME` of the resource
 	AnnotationAdopt = "holdfast.dev/adopt"
-	// AnnotationReclaim lets a resource take its server object back from one holder, and from no other.
-	//   - On: A displaced resource
-	//   - Value: The holder that displaced it, from the condition's message
+	// AnnotationReclaim lets a resource reclaim its server object from one owner, and from no other.
+	//   - On: A resource that is displaced, or whose object has another owner ID
+	//   - Value: The present owner, from the condition's message
 	AnnotationReclaim = "holdfast.dev/reclaim"
 )
 

@@ -1,7 +1,6 @@
 package resource
 
 import (
-	"cmp"
 	"errors"
 	"strings"
 	"time"
@@ -35,18 +34,18 @@ const Patience = 15 * time.Minute
 
 // Blocked returns the problem of a closed gate.
 func Blocked(w wait.Wait) *Problem {
-	return &Problem{Wait: w, Reason: cmp.Or(w.Gate.Reason, w.Gate.Name), Message: wait.Describe(w)}
+	return &Problem{Wait: w, Reason: w.Gate.ConditionReason(), Message: wait.Describe(w)}
 }
 
-// Waiting returns a problem that normally ends within Patience, such as a missing reference. The reason, which must be
-// a documented constant, is its gate. The message must not contain secrets or change with time.
+// Waiting returns a problem that normally ends within Patience, such as a missing reference. The reason must be a
+// documented constant that gateNames lists. The message must not contain secrets or change with time.
 func Waiting(reason, format string, args ...any) *Problem {
-	return Blocked(wait.Gate{Name: reason, Patience: Patience}.Closedf(format, args...))
+	return Blocked(gateFor(reason, Patience).Closedf(format, args...))
 }
 
 // Stalled is like Waiting, for a problem that lasts until the user acts, such as an invalid spec.
 func Stalled(reason, format string, args ...any) *Problem {
-	return Blocked(wait.Gate{Name: reason}.Closedf(format, args...))
+	return Blocked(gateFor(reason, 0).Closedf(format, args...))
 }
 
 // With returns a copy of the problem with more remedies.
@@ -129,5 +128,5 @@ func IsSkip(err error) bool {
 // staleDelay gives the cache time to receive the current object.
 const staleDelay = 500 * time.Millisecond
 
-// ErrStale skips a reconcile that read an outdated object.
-var ErrStale = Skip(staleDelay, "the cached object is out of date")
+// ErrReadAgain skips a reconcile whose object or observation is outdated. The next one follows shortly.
+var ErrReadAgain = Skip(staleDelay, "the cached object is out of date")

@@ -305,7 +305,7 @@ func TestCheckCurrentDetectsAConcurrentEdit(t *testing.T) {
 	if before != nil {
 		t.Fatalf("before = %v, want nil", before)
 	}
-	if !errors.Is(after, resource.ErrStale) {
-		t.Errorf("after = %v, want %v", after, resource.ErrStale)
+	if !errors.Is(after, resource.ErrReadAgain) {
+		t.Errorf("after = %v, want %v", after, resource.ErrReadAgain)
 	}
 }

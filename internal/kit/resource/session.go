@@ -56,7 +56,7 @@ func (s *Session) RemoveFinalizer(ctx context.Context) error {
 
 // CancelDeletion creates the object again if its manifest was applied after the first call, and then returns a Skip.
 // Call it from a Finalize that must wait for the user. annotation records the first call. The garbage collector does
-// not delete the dependents, which the successor takes back.
+// not delete the dependents, which the successor reclaims.
 func (s *Session) CancelDeletion(ctx context.Context, annotation string, dependents ...client.Object) error {
 	canceller := canceldeletion.Canceller{
 		Client:     s.Client,
@@ -78,11 +78,11 @@ func (s *Session) CancelDeletion(ctx context.Context, annotation string, depende
 	case apierrors.IsForbidden(err): // a watched namespace is being deleted, so there can be no successor
 		return nil
 	case apierrors.IsNotFound(err):
-		return ErrStale
+		return ErrReadAgain
 	case err != nil:
 		return err
 	case live.GetUID() != s.object.GetUID():
-		return ErrStale
+		return ErrReadAgain
 	}
 
 	err = canceller.Check(ctx, live)
@@ -113,7 +113,7 @@ func (s *Session) CancelDeletion(ctx context.Context, annotation string, depende
 	return Skip(s.RetryPeriod, "the deletion was cancelled")
 }
 
-// CheckCurrent returns ErrStale if the object has changed on the API server. Call it before destroying anything,
+// CheckCurrent returns ErrReadAgain if the object has changed on the API server. Call it before destroying anything,
 // because the cache may not have a deletion policy that the user has just set.
 func (s *Session) CheckCurrent(ctx context.Context) error {
 	kind, err := s.Client.GroupVersionKindFor(s.object)
@@ -127,7 +127,7 @@ func (s *Session) CheckCurrent(ctx context.Context) error {
 		return err
 	}
 	if live.ResourceVersion != s.object.GetResourceVersion() {
-		return ErrStale
+		return ErrReadAgain
 	}
 	return nil
 }

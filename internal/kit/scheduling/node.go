@@ -44,12 +44,12 @@ func (r Restart) untolerated(
 	added := without(r.Pod.Spec.Tolerations, r.Current.Tolerations)
 	tolerations := slices.Concat(r.Next.Spec.Tolerations, added)
 
-	const comparisonOperators = true // an API server without that feature rejects them
 	repels := func(taint *corev1.Taint) bool {
 		return taint.Effect != corev1.TaintEffectPreferNoSchedule && selects(taint)
 	}
+	// An API server that does not support comparison operators rejects them.
 	return schedulinghelpers.FindMatchingUntoleratedTaint(
-		log.FromContext(ctx), taints, tolerations, repels, comparisonOperators)
+		log.FromContext(ctx), taints, tolerations, repels, true /* comparisonOperators */)
 }
 
 // without returns the tolerations that are not among the others.

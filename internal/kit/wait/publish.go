@@ -227,7 +227,7 @@ func (w Wait) entry(object Object) common.Wait {
 		Total:     int32(max(w.Operation.Total, 0)),
 		Gate:      w.Gate.Name,
 		Reason:    w.Gate.Reason,
-		Cause:     clean(w.Cause),
+		Cause:     w.causeWithIgnored(),
 	}
 	for _, member := range w.Members {
 		if member != "" && len(entry.Members) < maxMembers && !slices.Contains(entry.Members, member) {
@@ -241,6 +241,23 @@ func (w Wait) entry(object Object) common.Wait {
 		}
 	}
 	return entry
+}
+
+// causeWithIgnored returns the cause, followed by the attempts at its remedies that have no effect. If the text is too
+// long, it shortens the cause.
+func (w Wait) causeWithIgnored() string {
+	var ignored string
+	for _, remedy := range w.Remedies {
+		if !strings.Contains(ignored, remedy.Ignored) {
+			ignored += "; " + remedy.Ignored
+		}
+	}
+	if ignored == "" {
+		return clean(w.Cause)
+	}
+
+	ignored = clean(ignored)
+	return msgfmt.Truncate(strings.TrimSuffix(clean(w.Cause), "."), maxText-len(ignored)) + ignored
 }
 
 // Entries returns remedies that belong to no wait, in the form of those in the status.

@@ -24,6 +24,9 @@ type Remedy struct {
 	WithoutPlugin []string
 	// Loss is what the remedy can discard.
 	Loss loss.Loss
+	// Ignored, if set, is a clause about an attempt at the remedy that has no effect, such as an annotation with a wrong
+	// value. It is added to the cause of the wait.
+	Ignored string
 
 	// editsSpec makes Publish add the command that edits the waiting resource.
 	editsSpec bool

@@ -5,6 +5,7 @@
 package wait
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -28,13 +29,17 @@ const (
 // A Gate is a precondition of an operation. Declare each one as a package-level variable with constant fields. Its doc
 // comment, "GateX waits for ...", is published in docs/reference/waits.md.
 type Gate struct {
-	// Name identifies the gate in status.waits and in metrics. It is unique within a system.
+	// Name identifies the gate in status.waits and in metrics. It is the state that is awaited, such as
+	// SpecValid, and never the problem. Gates that wait for the same state have the same name in every operator.
 	Name string
 	// Patience is how long the gate is normally closed at most. Zero means that only the user can open it.
 	Patience time.Duration
 	// Reason is the reason of the conditions that report the gate. It defaults to Name.
 	Reason string
 }
+
+// ConditionReason returns the reason of the conditions that report the gate.
+func (g Gate) ConditionReason() string { return cmp.Or(g.Reason, g.Name) }
 
 // NeedsUser reports whether only the user can open the gate.
 func (g Gate) NeedsUser() bool { return g.Patience == 0 }

@@ -48,7 +48,7 @@ func Resolve(
 		HandshakeFirst: ptr.Deref(spec.TLS.HandshakeFirst, false),
 
 		CA:          r.read(ctx, ca.Name, cmp.Or(ca.Key, "ca.crt"), checkCertificates),
-		Certificate: r.read(ctx, pair.SecretName, cmp.Or(pair.CertificateKey, corev1.TLSCertKey), checkCertificates),
+		Certificate: r.read(ctx, pair.SecretRef.Name, cmp.Or(pair.CertificateKey, corev1.TLSCertKey), checkCertificates),
 		Credentials: r.read(ctx, user.Name, cmp.Or(user.Key, "user.creds"), sysapi.CheckCredentials),
 		Seed:        r.read(ctx, seed.Name, cmp.Or(seed.Key, "seed"), checkSeed),
 		Token:       r.readDisclosed(ctx, token.Name, cmp.Or(token.Key, "token")),
@@ -60,7 +60,7 @@ func Resolve(
 		s.Username = r.readDisclosed(ctx, password.Name, cmp.Or(spec.Password.UsernameKey, "username"))
 	}
 
-	s.PrivateKey = r.read(ctx, pair.SecretName, cmp.Or(pair.PrivateKeyKey, corev1.TLSPrivateKeyKey),
+	s.PrivateKey = r.read(ctx, pair.SecretRef.Name, cmp.Or(pair.PrivateKeyKey, corev1.TLSPrivateKeyKey),
 		func(key []byte) error {
 			if _, err := tls.X509KeyPair(s.Certificate, key); err != nil {
 				return errors.New("not the PEM private key of the certificate")

@@ -153,8 +153,7 @@ func (c *conn) readMessage(line []byte, header, size int) error {
 			return fmt.Errorf("%w: %w", ErrRejected, err)
 		}
 
-		const isMessage = true
-		if allowed := c.spendCredit(size/bytesPerCredit, isMessage); !allowed {
+		if allowed := c.spendCredit(size/bytesPerCredit, true /* isMessage */); !allowed {
 			return fmt.Errorf("%w: %w", ErrRejected, err)
 		}
 		_, err = io.Copy(io.Discard, rest)

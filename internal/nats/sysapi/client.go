@@ -102,8 +102,7 @@ func (c *Client) Varz(ctx context.Context, server string) (monitorapi.Varz, erro
 
 // Jsz returns the named server's Raft groups for up to limit accounts starting at offset, sorted by account ID.
 func (c *Client) Jsz(ctx context.Context, server string, offset, limit int) (monitorapi.Jsz, error) {
-	const withConsumers = true
-	return c.Streams(ctx, server, offset, limit, withConsumers)
+	return c.Streams(ctx, server, offset, limit, true /* withConsumers */)
 }
 
 // Streams is like Jsz, but can omit the consumers.

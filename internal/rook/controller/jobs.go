@@ -68,8 +68,8 @@ func (s *scope) ensureJob(ctx context.Context, job *batchv1.Job) error {
 	return nil
 }
 
-// gateJobStays waits for you after the controller has recreated one of its Jobs twice, and the Job has failed again.
-var gateJobStays = wait.Gate{Name: "JobKeepsRunning", Reason: replace.ReasonBlocked}
+// gateRecreation waits for you after the controller has recreated one of its Jobs twice, and the Job has failed again.
+var gateRecreation = wait.Gate{Name: "RecreationHelps", Reason: replace.ReasonBlocked}
 
 // shortRun is less than the five minutes after which Kubernetes evicts the Pods of a node that is down.
 const shortRun = 2 * time.Minute
@@ -85,7 +85,7 @@ func (s *scope) countFailure(job *batchv1.Job) error {
 
 	ledger, _ := s.recreations.LoadOrStore(s.namespace, recreate.Open(0, nil))
 	if err := ledger.(*recreate.Ledger).Count(deletion); err != nil {
-		return jobStoppedError{gateJobStays.Closed(err.Error()).With(
+		return jobStoppedError{gateRecreation.Closed(err.Error()).With(
 			wait.Do("Find out why", wait.Kubectl("describe", job)...), deletion.Retry)}
 	}
 	return nil

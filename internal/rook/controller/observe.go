@@ -218,8 +218,7 @@ func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap 
 	}
 
 	record := in.Record
-	const acceptsDisk = true
-	own := record.Vacancy(acceptsDisk, in.OSD.AllowSmaller)
+	own := record.Vacancy(true /* acceptsDisk */, in.OSD.AllowSmaller)
 	own.WipeSerial = in.OSD.WipeSerial
 	vacancies := []disks.Vacancy{own}
 	for id, other := range o.journal.records {

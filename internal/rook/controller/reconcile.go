@@ -34,10 +34,10 @@ const (
 )
 
 var (
-	// gateStepSucceeded waits for a failed command or API request to succeed.
-	gateStepSucceeded = wait.Gate{Name: "StepSucceeded", Patience: wait.Brief, Reason: replace.ReasonRetrying}
-	// gateJobRunning waits for a Pod of the controller's Jobs to start.
-	gateJobRunning = wait.Gate{Name: "JobRunning", Patience: wait.Startup, Reason: replace.ReasonWaitingForJob}
+	// gateRequestSucceeds waits for a failed command or API request to succeed.
+	gateRequestSucceeds = wait.Gate{Name: "RequestSucceeds", Patience: wait.Brief, Reason: replace.ReasonRetrying}
+	// gateJobStarted waits for a Pod of the controller's Jobs to start.
+	gateJobStarted = wait.Gate{Name: "JobStarted", Patience: wait.Startup, Reason: replace.ReasonWaitingForJob}
 	// gateRecordRebuilt waits for you to correct what keeps a lost journal record from being rebuilt.
 	gateRecordRebuilt = wait.Gate{Name: "RecordRebuilt", Reason: replace.ReasonBlocked}
 )
@@ -210,10 +210,10 @@ func (o *operation) handleError(ctx context.Context, err error) time.Duration {
 		return nextStep // the controller is shutting down
 	}
 
-	w := gateStepSucceeded.Closedf("The last step failed and will be retried: %v", err).
+	w := gateRequestSucceeds.Closedf("The last step failed and will be retried: %v", err).
 		With(wait.Do("Check the OSD's Kubernetes node, and Ceph's monitors and manager", "ceph", "status"))
 	if pending, ok := errors.AsType[jobPendingError](err); ok {
-		w = gateJobRunning.Closed(pending.Error()).With(wait.Do("Check the node, image pulls and resource quotas",
+		w = gateJobStarted.Closed(pending.Error()).With(wait.Do("Check the node, image pulls and resource quotas",
 			"kubectl", "describe", "-n", o.namespace, "job", pending.name))
 	}
 	if stopped, ok := errors.AsType[jobStoppedError](err); ok {

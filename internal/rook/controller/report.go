@@ -81,7 +81,7 @@ func (o *operation) emit(action string, notice replace.Notice) {
 // remember updates the metrics without emitting an event.
 func (o *operation) remember(waits common.Waits) {
 	next := report{waits: waits, decided: waits}
-	if gate := waits[0].Gate; gate == gateStepSucceeded.Name || gate == gateJobRunning.Name {
+	if gate := waits[0].Gate; gate == gateRequestSucceeds.Name || gate == gateJobStarted.Name {
 		next.decided = o.reported[o.id].decided
 	}
 

@@ -19,8 +19,8 @@ const (
 )
 
 var (
-	// gateLeftToRook waits for you to follow a replacement by Rook that Holdfast does not support.
-	gateLeftToRook = wait.Gate{Name: "LeftToRook", Reason: ReasonLeftToRook}
+	// gateRookFinished waits for you to follow a replacement by Rook that Holdfast does not support.
+	gateRookFinished = wait.Gate{Name: "RookFinished", Reason: ReasonLeftToRook}
 	// gateRookResponded waits for Rook to create the Deployment of the new OSD, or for Rook 1.21 or later to accept or
 	// cancel the request.
 	gateRookResponded = wait.Gate{Name: "RookResponded", Patience: rookRetry, Reason: ReasonWaitingForRook}
@@ -37,7 +37,7 @@ func LeftToRookWait(d *appsv1.Deployment, rejection string) wait.Wait {
 	if osd := rookapi.Describe(d); !osd.Requested && !osd.InProgress {
 		return RejectedWait(d, rejection)
 	}
-	return gateLeftToRook.Closedf("%s Holdfast does not assist, but this version of Rook may act on the request.",
+	return gateRookFinished.Closedf("%s Holdfast does not assist, but this version of Rook may act on the request.",
 		rejection).With(readRookLog)
 }
 

@@ -68,7 +68,11 @@ var (
 	restartRook = wait.Do("Restart the Rook operator")
 )
 
-func (in Input) ref() *appsv1.Deployment { return rookapi.Ref(in.Namespace, in.Record.OSD) }
+func (in Input) ref() *appsv1.Deployment {
+	d := rookapi.Ref(in.Namespace, in.Record.OSD)
+	d.Annotations = in.OSD.Permissions.Annotations()
+	return d
+}
 
 func (in Input) kubectl(text, verb string, args ...string) wait.Remedy {
 	return wait.Do(text, append([]string{"kubectl", verb, "-n", in.Namespace}, args...)...)

@@ -447,3 +447,17 @@ func TestDeletingTheDeploymentCancels(t *testing.T) {
 	g.Expect(Decide(in).Action).To(gomega.Equal(Forget))
 	g.Expect(message(Decide(in))).To(gomega.HavePrefix("The Deployment was deleted"))
 }
+
+func TestAConsentWithAWrongValueIsReported(t *testing.T) {
+	for _, key := range []string{rookapi.AnnotationAcceptDegraded, rookapi.AnnotationAcceptNoSpare} {
+		d := rookapi.Ref("rook-ceph", 1)
+		d.Annotations = map[string]string{key: "true"}
+		in := Input{Record: Record{OSD: 1}, OSD: rookapi.Describe(d)}
+		if in.OSD.AllowDegraded || in.OSD.AllowNoSpare {
+			t.Errorf("%s=true gives consent", key)
+		}
+		if got, want := in.allow("Accept", key).Ignored, `the value "true" of `+key+" has no effect here"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -13,10 +13,10 @@ import (
 )
 
 var (
-	// gateNotPaused waits for you to remove a do-not-reconcile label that the controller did not set.
-	gateNotPaused = wait.Gate{Name: "NotPaused", Reason: ReasonBlocked}
+	// gateResumed waits for you to remove a do-not-reconcile label that the controller did not set.
+	gateResumed = wait.Gate{Name: "Resumed", Reason: ReasonBlocked}
 	// gateRoom waits for room for the OSD's data, or for your consent to a degraded replacement.
-	gateRoom = wait.Gate{Name: "Room", Reason: ReasonNoRoom}
+	gateRoom = wait.Gate{Name: "RoomForData", Reason: ReasonNoRoom}
 	// gateRoomKnown waits for the OSDs that are down to be up or out, so that free space can be estimated.
 	gateRoomKnown = wait.Gate{Name: "RoomKnown", Patience: 15 * time.Minute, Reason: ReasonBlocked}
 	// gateStarted waits for the first step of an accepted request.
@@ -115,7 +115,7 @@ func (in Input) retire() Plan {
 	case !in.OSD.Requested:
 		return in.cancel()
 	case in.OSD.Paused && !in.OSD.InProgress:
-		return in.report(None, gateNotPaused, "Another tool or user set the label %s.", rookapi.LabelDoNotReconcile).
+		return in.report(None, gateResumed, "Another tool or user set the label %s.", rookapi.LabelDoNotReconcile).
 			with(wait.Do("Remove it to continue", wait.Kubectl("label", in.ref(), rookapi.LabelDoNotReconcile+"-")...))
 	case in.Hazard != "":
 		return in.hazard(in.restart())

@@ -21,8 +21,8 @@ const sizeTolerance = 0.05
 var (
 	// gateValidated waits for the controller to validate a request.
 	gateValidated = wait.Gate{Name: "Validated", Patience: wait.Startup, Reason: "Requested"}
-	// gateValidRequest waits for you to withdraw a request that failed validation.
-	gateValidRequest = wait.Gate{Name: "ValidRequest", Reason: ReasonRejected}
+	// gateRequestValid waits for you to withdraw a request that failed validation.
+	gateRequestValid = wait.Gate{Name: "RequestValid", Reason: ReasonRejected}
 	// gateRookVersion waits for a Rook image with a version tag.
 	gateRookVersion = wait.Gate{Name: "RookVersion", Reason: ReasonBlocked}
 )
@@ -36,7 +36,7 @@ func RequestedWait(d *appsv1.Deployment) wait.Wait {
 
 // RejectedWait returns the wait of a rejected request.
 func RejectedWait(d *appsv1.Deployment, reason string) wait.Wait {
-	return gateValidRequest.Closed(reason).With(withdraw(d, "Withdraw the request, and repeat it if you fix the cause"))
+	return gateRequestValid.Closed(reason).With(withdraw(d, "Withdraw the request, and repeat it if you fix the cause"))
 }
 
 // UnknownRookWait returns the wait of a request while it is not known whether Rook acts on it.

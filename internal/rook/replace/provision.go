@@ -27,8 +27,8 @@ const (
 var (
 	// gateDiskSwapped waits for you to swap the disk.
 	gateDiskSwapped = wait.Gate{Name: "DiskSwapped", Reason: ReasonReadyForSwap}
-	// gateCancelRefused waits for you to swap the disk of an OSD that was destroyed before you cancelled.
-	gateCancelRefused = wait.Gate{Name: "CancelRefused", Reason: ReasonCancelRefused}
+	// gateDestroyedSwapped waits for you to swap the disk of an OSD that was destroyed before you cancelled.
+	gateDestroyedSwapped = wait.Gate{Name: "DestroyedDiskSwapped", Reason: ReasonCancelRefused}
 	// gateSuitableDisk waits for a disk that is blank, selected, large enough and working.
 	gateSuitableDisk = wait.Gate{Name: "SuitableDisk", Reason: ReasonDiskRefused}
 	// gateDBVolume waits for you to restore the OSD's DB volume.
@@ -171,7 +171,7 @@ func (in Input) waitForDisk() Plan {
 		return in.handleRefusedDisks()
 	case !in.OSD.Requested && !in.Record.hasFailedUUID(in.OSD.UUID): // an earlier HandBack also removes the request
 		return in.await(None,
-			in.askForSwap(gateCancelRefused, "The OSD is already destroyed, so the replacement continues."))
+			in.askForSwap(gateDestroyedSwapped, "The OSD is already destroyed, so the replacement continues."))
 	}
 	return in.await(None, in.askForSwap(gateDiskSwapped, "The OSD is destroyed."))
 }

@@ -135,11 +135,38 @@ func Reject(d *appsv1.Deployment, reason string) {
 	removePermissions(d)
 }
 
+// permissionKeys are the annotations with the user's consents.
+var permissionKeys = [...]string{
+	AnnotationForceSmallerDisk, AnnotationAcceptDegraded, AnnotationAcceptNoSpare, AnnotationAcceptWipe,
+}
+
+// Permissions has the values of the user's consents, whether or not they are valid. Unlike a map, it is comparable.
+type Permissions [len(permissionKeys)]struct {
+	value string
+	isSet bool
+}
+
+func permissionsOf(d *appsv1.Deployment) (values Permissions) {
+	for i, key := range permissionKeys {
+		values[i].value, values[i].isSet = d.Annotations[key]
+	}
+	return values
+}
+
+// Annotations returns the values that are set, by annotation.
+func (p Permissions) Annotations() map[string]string {
+	annotations := map[string]string{}
+	for i, key := range permissionKeys {
+		if p[i].isSet {
+			annotations[key] = p[i].value
+		}
+	}
+	return annotations
+}
+
 // removePermissions removes the user's consents, so that they do not apply to a later request.
 func removePermissions(d *appsv1.Deployment) {
-	for _, key := range []string{
-		AnnotationForceSmallerDisk, AnnotationAcceptDegraded, AnnotationAcceptNoSpare, AnnotationAcceptWipe,
-	} {
+	for _, key := range permissionKeys {
 		delete(d.Annotations, key)
 	}
 }
@@ -160,6 +187,8 @@ type OSD struct {
 	AllowDegraded, AllowNoSpare bool
 	// WipeSerial is the value of AnnotationAcceptWipe.
 	WipeSerial string
+	// Permissions lets a wait report a consent with a wrong value.
+	Permissions Permissions
 
 	Replicas int32
 	UUID     string
@@ -199,6 +228,7 @@ func Describe(d *appsv1.Deployment) OSD {
 		AllowDegraded: Consent(d, AnnotationAcceptDegraded).Given(),
 		AllowNoSpare:  Consent(d, AnnotationAcceptNoSpare).Given(),
 		WipeSerial:    consent.Value(d, AnnotationAcceptWipe),
+		Permissions:   permissionsOf(d),
 	}
 }
 

@@ -126,7 +126,7 @@ func TestOnlyTheLostItemIsHeld(t *testing.T) {
 	expectEqual(t, "choice", copies(expectSuccess(t, inspect).Items), []string{"BIG@2", "JOB@1", "QUEUE@2"})
 	expectSuccess(t, s.restoreStreams(1, a, "JOB"))
 
-	prune.Retention.Released = prune.Retention.ReleaseToken(held[0])
+	prune.Retention.Released = prune.Retention.LossToken(held[0])
 	expectEqual(t, "held after the release", expectSuccess(t, prune).Held, nil)
 	expectEqual(t, "runs", s.runs(t), []string{runName(2)})
 

@@ -134,14 +134,14 @@ func TestFolderBelongsToOneKubernetesCluster(t *testing.T) {
 
 	s.nats = accounts[1].asSource()
 	for _, refused := range []task.Task{s.task(task.Backup, 2), s.task(task.Inspect, 0), s.keepLast(1)} {
-		result := expectFailure(t, in(refused, "new", "other"), task.HeldByOtherCluster, "old")
-		expectEqual(t, "result", result, task.Result{Failure: result.Failure, HeldBy: "old"})
+		result := expectFailure(t, in(refused, "new", "other"), task.OwnedByOtherCluster, "old")
+		expectEqual(t, "result", result, task.Result{Failure: result.Failure, OwnerCluster: "old"})
 	}
 
 	expectFailure(t, in(s.task(task.Backup, 2), "new", "old"), task.NotRestored, "it is empty")
 	expectSuccess(t, s.restoreStreams(1, accounts[1], "A"))
 	expectSuccess(t, in(s.task(task.Backup, 3), "new"))
-	expectFailure(t, in(s.task(task.Backup, 4), "old"), task.HeldByOtherCluster, "new")
+	expectFailure(t, in(s.task(task.Backup, 4), "old"), task.OwnedByOtherCluster, "new")
 }
 
 func TestIdentitiesAreNeverReportedInTheClear(t *testing.T) {

@@ -294,7 +294,7 @@ var (
 	changesSomething = regexp.MustCompile(
 		`^kubectl (annotate|label|patch|delete|exec|rollout|holdfast (repair|replace|restart|drain|verify)) `)
 	declaresLoss = regexp.MustCompile(
-		`--lost|accept-data-loss|remove-lost-role|acknowledge-lost-source|allow-missing-data`)
+		`--lost|accept-(server|data-volume)-loss|remove-lost-role|acknowledge-lost-source|allow-missing-data`)
 	acceptLoss = regexp.MustCompile(`--accept-loss \S+`)
 )
 

@@ -102,7 +102,7 @@ func (s System) WithoutExporter() System {
 // Garage returns the Garage operator with the newest Garage, which is built from source.
 func Garage() System {
 	return System{
-		Name: images.Garage, Release: Namespace + "-garage", chart: "holdfast-garage", valuesKey: "operator",
+		Name: images.Garage, Release: Namespace + "-garage", chart: "holdfast-garage", valuesKey: "controller",
 		program: "garage-operator", tag: "dev", lease: "garage.rajsingh.info",
 		serverImage: images.GarageServer(toolbox.Newest(toolbox.GarageServers)),
 		kind:        &v1beta2.GarageCluster{}, kinds: "garageclusters,garagenodes",
@@ -126,7 +126,7 @@ func GarageQuick() System {
 
 // WithDefaultImage returns Garage with its image as the chart's default, so that manifests need not name it.
 func (s System) WithDefaultImage(box *toolbox.Box) System {
-	return s.WithValues("operator.garageImage=" + cmp.Or(s.serverImage, images.QuickGarage(box)))
+	return s.WithValues("controller.garageImage=" + cmp.Or(s.serverImage, images.QuickGarage(box)))
 }
 
 // GarageShortDelay is like Garage, but loads the short-delay test build, which uses less CPU. Manifests must name

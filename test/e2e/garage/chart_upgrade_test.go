@@ -25,7 +25,7 @@ func TestChartUpgradeRestartsOnlyChangedNodes(t *testing.T) {
 	f.UntilGossiped()
 
 	f.Must(load.Mark(ctx, "upgrade"))
-	f.ExpectServersUntouched(func() { f.Upgrade("operator.logLevel=debug") })
+	f.ExpectServersUntouched(func() { f.Upgrade("controller.logLevel=debug") })
 	f.Must(load.EndAfterMinimumWrites(ctx))
 
 	f.Must(load.Mark(ctx, "uninstall and reinstall"))
@@ -41,7 +41,7 @@ func TestChartUpgradeRestartsOnlyChangedNodes(t *testing.T) {
 	f.Must(load.Mark(ctx, "new default image"))
 
 	f.ExpectServersUntouched(func() {
-		f.Upgrade("operator.garageImage=" + next)
+		f.Upgrade("controller.garageImage=" + next)
 		f.Until(time.Minute, "a warning about the new default", func(c *v1beta2.GarageCluster) (bool, string) {
 			warnings := strings.Join(c.Status.Warnings, "; ")
 			return strings.Contains(warnings, next), warnings

@@ -87,13 +87,13 @@ func takeOverRelease(t *testing.T, chart string, zones ...string) (*helmRelease,
 	pvcs := r.uids(&corev1.PersistentVolumeClaimList{})
 	pods := r.uids(&corev1.PodList{})
 
-	r.holdfast(0, "takeover", "helm", r.name)
+	r.holdfast(0, "takeover", "garage-helm", r.name)
 	if now := r.uids(&corev1.PodList{}); !maps.Equal(now, pods) {
 		t.Errorf("the check changed the Pods: %v", now)
 	}
 
 	mostDown := r.watchNodes()
-	r.measure(load, "takeover", func() { r.holdfast(0, "takeover", "helm", r.name, "--apply", "--timeout=8m") })
+	r.measure(load, "takeover", func() { r.holdfast(0, "takeover", "garage-helm", r.name, "--apply", "--timeout=8m") })
 	if most := mostDown(); most != 1 {
 		t.Errorf("%d nodes were down at once, want 1", most)
 	}

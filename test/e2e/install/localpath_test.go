@@ -132,7 +132,7 @@ func TestClustersOnLocalPathProvisioner(t *testing.T) {
 func startQuickstarts(t *testing.T) quickstarts {
 	t.Helper()
 	nats := framework.NATS()
-	garage := framework.GarageFastClock().WithValues("operator.garageImage=" + images.ShortDelayGarage())
+	garage := framework.GarageFastClock().WithValues("controller.garageImage=" + images.ShortDelayGarage())
 	shard := &framework.Shard{Name: "e2e-local-path", Nodes: 1 + len(serverNodes), Bare: true}
 	f := shard.Start(t, nats)
 	q := quickstarts{Test: f, garage: garageenv.Wrap(f.Beside(garage))}

@@ -19,7 +19,7 @@ func TestAlertRules(t *testing.T) {
 	tier.FullOnly(t)
 	f := newFixture(t)
 	groups := f.ruleGroups(slices.Concat(
-		f.render("holdfast-garage", "--set=operator.image.repository=x"),
+		f.render("holdfast-garage", "--set=controller.image.repository=x"),
 		f.render("holdfast-nats", "--set=cluster.image.repository=x,jetstream.image.repository=x",
 			"--set=auth.enabled=true,auth.image.repository=x"),
 		f.render("holdfast-backup", "--set=controller.image.repository=x,agent.image.repository=x"),

@@ -31,8 +31,8 @@ func TestQuickstartBecomesReady(t *testing.T) {
 
 func expectStatus(f *framework.Test, status v1beta1.NatsClusterStatus) {
 	f.Helper()
-	if status.Version != "2.15.3" {
-		f.Errorf(`status.Version = %q, want "2.15.3"`, status.Version)
+	if status.Version != "2.15.4" {
+		f.Errorf(`status.Version = %q, want "2.15.4"`, status.Version)
 	}
 	if *status.Replicas != 3 {
 		f.Errorf("status.Replicas = %v, want 3", *status.Replicas)

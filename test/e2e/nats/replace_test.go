@@ -168,7 +168,7 @@ func (r replacement) requestUntilBlocked(server string, volume types.UID) string
 
 	arguments := lists.FlatMap(wait.Remedies(blocked.Status.Waits), plainkubectl.Command)
 	return lists.FirstOrZero(arguments, func(argument string) bool {
-		return strings.HasPrefix(argument, v1beta1.AnnotationAcceptDataLoss+"=")
+		return strings.HasPrefix(argument, v1beta1.AnnotationAcceptServerLoss+"=")
 	})
 }
 

@@ -55,8 +55,8 @@ func TestUpgradeCanBePausedAndForced(t *testing.T) {
 	if seen.MostDown > 1 {
 		f.Errorf("%d servers were down at a time", seen.MostDown)
 	}
-	if got := after.Status; got.Version != "2.15.3" ||
-		got.Config.RestartReason != "version 2.15.2 -> 2.15.3 is restart-only" {
+	if got := after.Status; got.Version != "2.15.4" ||
+		got.Config.RestartReason != "version 2.15.2 -> 2.15.4 is restart-only" {
 		f.Errorf("version %s, reason %q", got.Version, got.Config.RestartReason)
 	}
 	f.ExpectRestarted(tried, "demo-0", "demo-2")
@@ -83,7 +83,7 @@ func forceStep(f *framework.Test, cluster *v1beta1.NatsCluster, server string) {
 				versions[entry.Name] = entry.Version
 				ready = ready && *entry.Ready
 			}
-			done := !requested && ready && versions[server] == "2.15.3" && now.Status.Rollout != nil &&
+			done := !requested && ready && versions[server] == "2.15.4" && now.Status.Rollout != nil &&
 				len(now.Status.Rollout.Pending) == 2
 			return done, framework.Summary(now)
 		}))

@@ -72,7 +72,7 @@ func TestDrainOfOperatorsAndMembers(t *testing.T) {
 	users := &clients.Clients{Test: f.Test.Test, KeySecret: "ledger", NATS: "demo", StreamReplicas: 3}
 
 	f.kubectl("label", "node", drained, "operators=here")
-	f.Must(f.Use(f.Context(), f.garage.WithValues("operator.nodeSelector.operators=here")))
+	f.Must(f.Use(f.Context(), f.garage.WithValues("controller.nodeSelector.operators=here")))
 	f.Must(f.Use(f.Context(), f.nats.WithValues("cluster.nodeSelector.operators=here")))
 	f.applyReadme()
 	f.Must(f.Env.Apply(f.Context(), f.Namespace, os.DirFS(f.Box.Root), "test/ledger/ledger-garage.yaml"))
@@ -117,7 +117,7 @@ func start(t *testing.T, name string, nodes int) *fixture {
 	f := &fixture{
 		Test:   garageenv.Wrap(test),
 		WithT:  gomega.NewWithT(t),
-		garage: framework.GarageQuick().WithValues("operator.garageImage=" + shortName),
+		garage: framework.GarageQuick().WithValues("controller.garageImage=" + shortName),
 		nats:   framework.NATS(),
 	}
 	f.SetDefaultEventuallyTimeout(patience)

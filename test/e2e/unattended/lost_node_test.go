@@ -105,7 +105,7 @@ func TestLostNodeTakesOneCommand(t *testing.T) {
 }
 
 func nodeGone(r report) common.Wait {
-	return lists.FirstOrZero(r.waits, func(w common.Wait) bool { return w.Gate == autorecovery.GateNodeGone.Name })
+	return lists.FirstOrZero(r.waits, func(w common.Wait) bool { return w.Gate == autorecovery.GateNodeExists.Name })
 }
 
 // lostCommand returns the command that the status offers for a missing Node, or nil.

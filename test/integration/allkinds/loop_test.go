@@ -33,9 +33,9 @@ const (
 	account, system  = "connectionRef: {name: demo}, ", "connectionRef: {name: system}, "
 	noConnection     = "connectionRef: {name: missing}, "
 	noOperator       = "operatorRef: {name: missing}, "
-	otherS3          = "source: {endpoint: 'http://a.test', bucket: a, credentialsSecretName: vault}, "
+	otherS3          = "source: {endpoint: 'http://a.test', bucket: a, credentialsSecretRef: {name: vault}}, "
 	badSelector      = "{matchExpressions: [{key: a, operator: In}]}"
-	vault            = "destination: {s3: {endpoint: 'http://a.test', bucket: a, credentialsSecretName: vault}}, "
+	vault            = "destination: {s3: {endpoint: 'http://a.test', bucket: a, credentialsSecretRef: {name: vault}}}, "
 )
 
 func signingKey(key string) string {
@@ -174,7 +174,7 @@ func TestKindsReportAlike(t *testing.T) {
 		})
 	}
 
-	f.AwaitGate("NatsClusterEvacuation", "valid", "DryRun", "unlimited")
+	f.AwaitGate("NatsClusterEvacuation", "valid", "DryRunEnded", "unlimited")
 
 	// A write that still follows from the last change spoils one period. A controller that keeps writing spoils all.
 	t.Run("steady state", func(t *testing.T) {

@@ -45,13 +45,13 @@ func key(cluster string) string {
 var rows = map[string]row{
 	"HoldfastBackupSchedule": {specs: map[string]string{
 		"demo": "sources: {nats: [{" + app + "}], garage: [{clusterRef: {name: auto}}]}, " +
-			"destination: {s3: {endpoint: 'https://s3.example.com', bucket: a, credentialsSecretName: manual}}",
+			"destination: {s3: {endpoint: 'https://s3.example.com', bucket: a, credentialsSecretRef: {name: manual}}}",
 	}},
 	// No Job runs here. The backup tests recreate these kinds with data.
 	"HoldfastBackup":  {neverReady: "it has no schedule", specs: map[string]string{"demo": "scheduleName: missing"}},
 	"HoldfastRestore": {neverReady: "its Job does not run", specs: map[string]string{"demo": "scheduleName: demo"}},
 	"HoldfastCopy": {neverReady: "it has no Secret", specs: map[string]string{
-		"demo": "bucketName: demo, source: {endpoint: 'http://s3', bucket: a, credentialsSecretName: missing}",
+		"demo": "bucketName: demo, source: {endpoint: 'http://s3', bucket: a, credentialsSecretRef: {name: missing}}",
 	}},
 
 	"GarageCluster": {with: "GarageNode", specs: map[string]string{
@@ -85,10 +85,10 @@ var rows = map[string]row{
 			"to: [{group: auth.nats.mikluko.io, kind: NatsAccount}]",
 	}},
 	"NatsCluster": {specs: map[string]string{
-		"demo": "version: 2.15.3, replicas: 3, exporter: {enabled: false}, " +
+		"demo": "version: 2.15.4, replicas: 3, exporter: {enabled: false}, " +
 			"jetstream: {volumeClaimTemplate: {spec: {resources: {requests: {storage: 1Gi}}}}}, " +
 			"auth: {trustRef: {name: demo}, systemCredentials: {secretKeyRef: {name: cluster-creds}}}",
-		"static": "version: 2.15.3, replicas: 1, exporter: {enabled: false}, " +
+		"static": "version: 2.15.4, replicas: 1, exporter: {enabled: false}, " +
 			"staticAuth: {users: [{name: guest, anonymous: true}]}",
 	}},
 	"NatsConnection": {specs: map[string]string{

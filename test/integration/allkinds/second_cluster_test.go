@@ -60,7 +60,7 @@ func (s site) awaitReady(name string, kinds ...string) {
 func (s site) expectRefused(holder site, name string, kinds ...string) {
 	s.Helper()
 	for _, kind := range kinds {
-		s.Expect(s.Await(kind, name, "Ready", owner.ReasonHeldByOtherCluster)).
+		s.Expect(s.Await(kind, name, "Ready", owner.ReasonOwnedByOtherCluster)).
 			To(gomega.HaveSuffix("%s=%s", owner.AnnotationPreviousCluster, holder.id))
 	}
 	s.Expect(s.Exists("Secret", name)).To(gomega.BeFalse())
@@ -231,7 +231,7 @@ func expectAccountsUntouched(prod, staging site) {
 	}
 
 	apply(staging)
-	staging.Await("NatsSystemAccount", "sys", "Ready", owner.ReasonHeldByOtherCluster)
+	staging.Await("NatsSystemAccount", "sys", "Ready", owner.ReasonOwnedByOtherCluster)
 	staging.expectRefused(prod, "shop", "NatsAccount")
 
 	prod.Create("NatsUser", "app", "accountRef: {kind: NatsAccount, name: shop}")
@@ -250,8 +250,8 @@ func expectAccountsUntouched(prod, staging site) {
 
 // expectOwnServers covers the addresses that need no consent. There is no DNS here, so nothing connects to them.
 func expectOwnServers(prod, rebuilt site) {
-	rebuilt.Create("NatsCluster", "demo", "version: 2.15.3, replicas: 3")
-	rebuilt.Create("NatsCluster", "leaf", "version: 2.15.3, replicas: 3, leafRemotes: [{connectionRef: {name: hub}}]")
+	rebuilt.Create("NatsCluster", "demo", "version: 2.15.4, replicas: 3")
+	rebuilt.Create("NatsCluster", "leaf", "version: 2.15.4, replicas: 3, leafRemotes: [{connectionRef: {name: hub}}]")
 
 	live, err := client.New(rebuilt.ChartUser("holdfast-nats", "jetstream"), client.Options{})
 	rebuilt.Must(err)

@@ -66,7 +66,7 @@ func TestBackupAndRestore(t *testing.T) {
 	}{
 		{name: "a Job gets minimal credentials and loses them", run: (*fixture).expectCredentials, fullOnly: false},
 		{
-			name:     "resources take back what is restored",
+			name:     "resources reclaim what is restored",
 			run:      func(f *fixture) { f.expectRecovery(destination) },
 			fullOnly: true,
 		},
@@ -309,7 +309,7 @@ func (f *fixture) expectKilledJob() {
 	f.await(f.home, backup, "killed", v1alpha1.ReasonInterrupted)
 	f.Eventually(func() []metav1.Condition { return f.schedule().Conditions }).Should(gomega.ContainElement(gomega.And(
 		gomega.HaveField("Type", v1alpha1.ConditionLastBackupSucceeded), gomega.HaveField("Status", metav1.ConditionFalse))))
-	f.Expect(f.schedule().Waits).To(gomega.ConsistOf(gomega.HaveField("Gate", "LastBackupFailed")))
+	f.Expect(f.schedule().Waits).To(gomega.ConsistOf(gomega.HaveField("Gate", "LastBackupSucceeded")))
 	f.Expect(f.backup(f.home, "killed").Waits).To(gomega.ConsistOf(gomega.HaveField("NeedsUser", true)))
 
 	verified := f.backup(f.home, "first").Run

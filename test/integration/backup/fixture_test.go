@@ -170,7 +170,8 @@ func (f *fixture) destination(namespace string) string {
 	f.In(namespace).CreateSecret("vault", map[string]string{
 		"access-key-id": f.vault.AccessKey, "secret-access-key": f.vault.SecretKey,
 	})
-	return fmt.Sprintf("destination: {s3: {endpoint: %q, region: garage, bucket: vault, credentialsSecretName: vault}}",
+	return fmt.Sprintf(
+		"destination: {s3: {endpoint: %q, region: garage, bucket: vault, credentialsSecretRef: {name: vault}}}",
 		f.garage.S3)
 }
 

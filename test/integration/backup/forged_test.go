@@ -45,7 +45,7 @@ func (f *fixture) expectBucketOfOtherCluster() {
 
 	f.create(f.home, backup, "beside", "scheduleName: nightly")
 	f.Eventually(func() string { return fmt.Sprint(f.backup(f.home, "beside")) }).
-		Should(gomega.And(gomega.ContainSubstring("photos"), gomega.ContainSubstring("cluster 22222222 holds it")))
+		Should(gomega.And(gomega.ContainSubstring("photos"), gomega.ContainSubstring("cluster 22222222 owns it")))
 
 	f.delete(f.home, backup, "beside")
 	f.Must(f.admin.DeleteBucket(f.Context(), other.ID))

@@ -119,8 +119,8 @@ func TestDestinationInThisClusterIsRecognized(t *testing.T) {
 
 	for i, c := range cases {
 		f.Create(v1alpha1.KindSchedule, fmt.Sprint("case-", i), "sources: {identities: true}",
-			`destination: {encryption: {secretName: password}, `+
-				`s3: {endpoint: "http://`+c.host+`", bucket: backups, credentialsSecretName: s3}}`)
+			`destination: {encryption: {secretRef: {name: password}}, `+
+				`s3: {endpoint: "http://`+c.host+`", bucket: backups, credentialsSecretRef: {name: s3}}}`)
 	}
 	for i, c := range cases {
 		f.Await(v1alpha1.KindSchedule, fmt.Sprint("case-", i), v1alpha1.ConditionDestinationExternal, c.reason)

@@ -133,11 +133,11 @@ func TestPlugin(t *testing.T) {
 	f.Eventually(func() []v1alpha1.Run { return f.schedule().Runs }).Should(gomega.HaveLen(3))
 
 	kept := meta.FindStatusCondition(f.schedule().Conditions, v1alpha1.ConditionPruned).Message
-	_, adoption, _ := strings.Cut(kept, v1alpha1.AnnotationAdoptRuns+"=")
+	_, adoption, _ := strings.Cut(kept, v1alpha1.AnnotationAcceptRunAdoption+"=")
 	expect("status garagecluster/demo", cli.ExitNo, adoption)
 	expect("restore -f -"+alone, cli.ExitNo, "RunAmbiguous", "another schedule object than "+last, "SCHEDULE UID")
 
-	annotations := fmt.Sprintf(`"annotations": {%q: %q}`, v1alpha1.AnnotationAdoptRuns, adoption)
+	annotations := fmt.Sprintf(`"annotations": {%q: %q}`, v1alpha1.AnnotationAcceptRunAdoption, adoption)
 	adopting := strings.Replace(manifest(schedule, spec), "name: nightly", "name: nightly, "+annotations, 1)
 	f.Must(os.WriteFile(file, []byte(adopting), 0o600))
 	expect("plan -f "+file, cli.ExitLoss, first, last)
@@ -166,7 +166,7 @@ func TestBadDay(t *testing.T) {
 	t.Log("A missing source delays the others for a minute.")
 	f.create(f.home, backup, "partial", "scheduleName: nightly")
 	f.Eventually(func() common.Waits { return f.backup(f.home, "partial").Waits }).
-		Should(gomega.ConsistOf(gomega.HaveField("Gate", "RemainingSources")))
+		Should(gomega.ConsistOf(gomega.HaveField("Gate", "AllSourcesReady")))
 
 	f.clock.skew.Add(int64(time.Minute))
 	f.await(f.home, backup, "partial", v1alpha1.ReasonSourceFailed)
@@ -175,7 +175,7 @@ func TestBadDay(t *testing.T) {
 	f.Expect(done.Phase).To(gomega.Equal(v1alpha1.PhasePartial))
 	f.Expect(done.Missing).To(gomega.ConsistOf(gomega.HaveField("Source", "retired")))
 	f.Eventually(f.schedule).Should(gomega.HaveField("Copies", gomega.HaveLen(3)))
-	f.Expect(f.schedule().Waits).To(gomega.ContainElement(gomega.HaveField("Gate", "LastBackupFailed")))
+	f.Expect(f.schedule().Waits).To(gomega.ContainElement(gomega.HaveField("Gate", "LastBackupSucceeded")))
 	f.Expect(f.schedule().LastVerified).To(gomega.BeZero())
 	expect("backups", 0, "partly", "Stream retired/* never")
 
@@ -205,11 +205,11 @@ func TestBadDay(t *testing.T) {
 	expect(again+" --accept app/ALL", cli.ExitNo, "Differs", "app/PAY 1 of 1")
 
 	t.Log("Only the prune gets its credentials and the release.")
-	token := f.schedule().Held[0].ReleaseToken
+	token := f.schedule().Held[0].LossToken
 	expect("backups", 0, "BeforeLoss "+token, v1alpha1.AnnotationAcceptCopyLoss+"="+token)
 
 	f.patch(f.home, schedule, "nightly", `{"metadata":{"annotations":{%q:%q}},`+
-		`"spec":{"retention":{"credentialsSecretName":"pruner"}}}`, v1alpha1.AnnotationAcceptCopyLoss, token)
+		`"spec":{"retention":{"credentialsSecretRef":{"name":"pruner"}}}}`, v1alpha1.AnnotationAcceptCopyLoss, token)
 	expect("backup nightly", 0, "Warning Secret pruner does not exist")
 
 	f.CreateSecret("pruner", map[string]string{"access-key-id": "pruner", "secret-access-key": "secret"})

@@ -50,7 +50,7 @@ func TestRecover(t *testing.T) {
 	})
 	const cluster = "clusterRef: {name: demo}"
 	f.CreateSecret("password", map[string]string{"password": "secret"})
-	destination := strings.Replace(f.destination(f.home), "{", "{encryption: {secretName: password}, ", 1)
+	destination := strings.Replace(f.destination(f.home), "{", "{encryption: {secretRef: {name: password}}, ", 1)
 	spec := destination + ", sources: {identities: true, garage: [{" + cluster + "}]}"
 	f.create(f.home, "GarageBucket", "photos", cluster+", website: {enabled: true}")
 
@@ -84,9 +84,9 @@ func TestRecover(t *testing.T) {
 	expect("backup nightly", 0, "Secrets "+f.home+"/identities 18")
 	f.kubelet.decide(t, nil)
 	expect("backup nightly", cli.ExitNo, owner.AnnotationPreviousCluster+"=old")
-	expect("restore nightly", cli.ExitNo, owner.ReasonHeldByOtherCluster)
+	expect("restore nightly", cli.ExitNo, owner.ReasonOwnedByOtherCluster)
 	f.Eventually(func() any { return f.schedule().Waits }).
-		Should(gomega.ConsistOf(gomega.HaveField("Gate", owner.GatePreviousCluster.Name)))
+		Should(gomega.ConsistOf(gomega.HaveField("Gate", owner.GateNoOtherCluster.Name)))
 	expect("backups -f "+f.manifests(restore+" all "+destination), 0, "default/"+f.home+"/nightly")
 
 	kept := env.Get(f, "kept", &corev1.Secret{})
@@ -167,7 +167,7 @@ func (f *fixture) expectCopy() {
 	f.create(f.home, "GarageBucket", "uploads", "clusterRef: {name: demo}, quotas: {maxObjects: 1}")
 
 	command := "copy -f " + f.manifests(fmt.Sprintf("%s in bucketName: uploads, source: {endpoint: %q, region: garage, "+
-		"bucket: legacy, credentialsSecretName: vault}", v1alpha1.KindCopy, f.garage.S3))
+		"bucket: legacy, credentialsSecretRef: {name: vault}}", v1alpha1.KindCopy, f.garage.S3))
 	expect(command+" --dry-run", cli.ExitNo, "Nothing was copied", "1 missing")
 	expect(command, 0, "Both buckets are equal (objects: 1)", "Not kept")
 
@@ -199,7 +199,7 @@ func (f *fixture) expectUnavailableTarget() {
 
 func (f *fixture) expectDamagedReplicas() {
 	created := must.Return(f.jetStream().Stream(f.Context(), "orders"))(f).CachedInfo().Created
-	f.create(f.home, "NatsCluster", "demo", "version: 2.15.3, replicas: 3")
+	f.create(f.home, "NatsCluster", "demo", "version: 2.15.4, replicas: 3")
 	cluster := env.Get(f, "demo", &clusterv1beta1.NatsCluster{})
 	cluster.Status.DamagedStreams = []clusterv1beta1.DamagedStream{{
 		GroupReference: clusterv1beta1.GroupReference{Account: "A", Stream: "orders"}, ID: "1", Reason: "MessagesMissing",

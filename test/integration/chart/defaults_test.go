@@ -85,7 +85,7 @@ func TestControllersOfBudgetsOutlastADrainOrHaveAStandby(t *testing.T) {
 
 func TestOperatorWithoutLeaderElectionStopsAtOnce(t *testing.T) {
 	g := gomega.NewWithT(t)
-	values := within("operator", "leaderElection", map[string]any{"enabled": false, "unsafeAllowDisabled": true})
+	values := within("controller", "leaderElection", map[string]any{"enabled": false, "unsafeAllowDisabled": true})
 
 	deployment := only[*appsv1.Deployment](t, garageChart().rendered(t, "default", values))
 	values["highAvailability"] = true

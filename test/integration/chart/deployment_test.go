@@ -51,7 +51,7 @@ func TestMemoryLimit(t *testing.T) {
 			resources["limits"] = nil // or helm would merge the chart's own
 		}
 		deployment := only[*appsv1.Deployment](t,
-			c.rendered(t, "default", map[string]any{"operator": map[string]any{"resources": resources}}))
+			c.rendered(t, "default", map[string]any{"controller": map[string]any{"resources": resources}}))
 		got := ""
 		for _, variable := range deployment.Spec.Template.Spec.Containers[0].Env {
 			if variable.Name == "GOMEMLIMIT" {
@@ -64,7 +64,7 @@ func TestMemoryLimit(t *testing.T) {
 		}
 	}
 
-	c.rendered(t, "default", map[string]any{"operator": map[string]any{"resources": nil}})
+	c.rendered(t, "default", map[string]any{"controller": map[string]any{"resources": nil}})
 }
 
 // TestMetricsCertificate checks that the certificate Secret is mounted at --metrics-cert-dir.

@@ -54,7 +54,7 @@ func TestGarageConversionIsLossless(t *testing.T) {
 		}
 		return &unstructured.Unstructured{Object: map[string]any{
 			"apiVersion": "garage.rajsingh.info/" + version, "kind": "GarageCluster", "metadata": map[string]any{},
-			"spec": spec, "status": randomValue(random, schemas[version].Properties["status"]),
+			"spec": spec, "status": randomValue(random, schemas["v1beta2"].Properties["status"]),
 		}}
 	}
 
@@ -132,7 +132,7 @@ func TestGarageChartWithV1beta1(t *testing.T) {
 	g.Expect(err).NotTo(gomega.HaveOccurred())
 	t.Logf("the CRD has %d bytes", len(crd))
 
-	g.Expect(len(crd)).To(gomega.BeNumerically("<", 262144-1024), "kubectl apply stores the CRD in an annotation")
+	g.Expect(len(crd)).To(gomega.BeNumerically("<=", 240_000), "kubectl apply allows 262,144, and new fields need room")
 	for _, policy := range all[*admissionv1.ValidatingAdmissionPolicy](t, found) {
 		for _, rule := range policy.Spec.MatchConstraints.ResourceRules {
 			if slices.Contains(rule.Resources, "garageclusters") {

@@ -21,16 +21,16 @@ func garageChart() chart {
 	return chart{
 		name:      "holdfast-garage",
 		program:   "garage-operator",
-		valuesKey: "operator",
+		valuesKey: "controller",
 		groups:    []string{"garage.rajsingh.info"},
 		invalidValues: map[string]invalidValue{
 			"unknown leaderElection key": {
-				values: within("operator", "leaderElection", map[string]any{"enable": false}),
+				values: within("controller", "leaderElection", map[string]any{"enable": false}),
 				named:  "enable",
 			},
-			"empty Garage image": {values: within("operator", "garageImage", ""), named: "garageImage"},
+			"empty Garage image": {values: within("controller", "garageImage", ""), named: "garageImage"},
 			"unsafe flag in extraArgs": {
-				values: within("operator", "extraArgs", []any{"--unsafe-allow-no-leader-election"}),
+				values: within("controller", "extraArgs", []any{"--unsafe-allow-no-leader-election"}),
 				named:  "extraArgs",
 			},
 		},
@@ -64,13 +64,13 @@ func TestOneLayoutWriter(t *testing.T) {
 		refuseUnsafe = false
 	)
 	off := func(replicas int, unsafe bool) map[string]any {
-		return map[string]any{"operator": map[string]any{
+		return map[string]any{"controller": map[string]any{
 			"replicas": replicas, "leaderElection": map[string]any{"enabled": false, "unsafeAllowDisabled": unsafe},
 		}}
 	}
 
 	for named, values := range map[string]map[string]any{
-		"unsafeAllowDisabled": off(1, refuseUnsafe), "operator.replicas=1": off(2, allowUnsafe),
+		"unsafeAllowDisabled": off(1, refuseUnsafe), "controller.replicas=1": off(2, allowUnsafe),
 	} {
 		_, err := c.template(t, "default", release, values)
 		if err == nil {

@@ -86,7 +86,7 @@ func TestGarageV1beta1(t *testing.T) {
 
 	r.Must(r.apply("git", r.cluster("v1beta2", r.namespace, "applied", "zone: d, "+legacyStorage)))
 	r.Must(os.WriteFile(crds, []byte(r.helm("template", release, r.folder(), "-n", r.namespace,
-		"--set=operator.image.repository=x", "--show-only=templates/crds.yaml")), 0o600))
+		"--set=controller.image.repository=x", "--show-only=templates/crds.yaml")), 0o600))
 	r.kubectl("apply", "-f", crds)
 	r.Expect(versions()).To(gomega.Equal("v1beta2 v1beta1"))
 
@@ -121,6 +121,8 @@ func (r *helmRelease) expectRules() {
 			Should(rejectedWith("spec.zone cannot change together with a scale-down"))
 	}
 
+	undecodable := client.RawPatch(types.MergePatchType, []byte(`{"status":{"layoutVersion":"one"}}`))
+	r.Expect(r.env.Client.Status().Patch(r.Context(), view, undecodable)).To(rejectedWith("status.layoutVersion"))
 	r.Must(r.env.Client.Status().Patch(r.Context(), view,
 		client.RawPatch(types.MergePatchType, []byte(`{"status":{"layoutVersion":1}}`))))
 	r.Expect(r.patch(view, `{"spec":{"storage":{"data":{"size":"1Mi"}}}}`)).To(rejectedWith("size cannot decrease"))
@@ -320,7 +322,7 @@ func (r *helmRelease) upgrade(name, namespace string, flags ...string) {
 	r.Helper()
 	r.helm(append([]string{
 		"upgrade", "--install", name, r.folder(), "-n", namespace, "--take-ownership", "--force-conflicts",
-		"--set=operator.image.repository=registry.example.com/c,watchNamespaces={" + namespace + "}",
+		"--set=controller.image.repository=registry.example.com/c,watchNamespaces={" + namespace + "}",
 	}, flags...)...)
 }
 

@@ -21,7 +21,7 @@ func TestInstallGuideHelmCommandsRender(t *testing.T) {
 
 	// A release sets the images in its charts. The rehearsal runs the commands against those.
 	for release, images := range map[string]string{
-		"holdfast-garage": "operator.image.repository=x",
+		"holdfast-garage": "controller.image.repository=x",
 		"holdfast-nats":   "cluster.image.repository=x,jetstream.image.repository=x,auth.image.repository=x",
 	} {
 		published := regexp.MustCompile(`(?m)^helm (?:install|upgrade) ` + release + ` oci://\S+/charts/` + release + ` (.*)`)

@@ -48,7 +48,7 @@ func natsChart() chart {
 func newCluster(namespace, name string) *v1beta1.NatsCluster {
 	return &v1beta1.NatsCluster{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
-		Spec:       v1beta1.NatsClusterSpec{Version: "2.15.3", Replicas: 3},
+		Spec:       v1beta1.NatsClusterSpec{Version: "2.15.4", Replicas: 3},
 	}
 }
 

@@ -40,7 +40,7 @@ var charts = map[string]struct {
 	minimal       objectBuilder
 	checkPolicies func(*testing.T, *env.Env)
 }{
-	"garage": {valuesKeys: []string{"operator"}, minimal: garage, checkPolicies: expectGaragePolicies},
+	"garage": {valuesKeys: []string{"controller"}, minimal: garage, checkPolicies: expectGaragePolicies},
 	"nats": {
 		valuesKeys:    []string{"cluster", "jetstream", "auth"},
 		minimal:       cluster,

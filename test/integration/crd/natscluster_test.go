@@ -24,7 +24,7 @@ type fields map[string]any
 
 // cluster returns a minimal NatsCluster with changes applied.
 func cluster(namespace, name string, changes fields) *unstructured.Unstructured {
-	spec := map[string]any{"version": "2.15.3", "replicas": int64(3)}
+	spec := map[string]any{"version": "2.15.4", "replicas": int64(3)}
 	maps.Copy(spec, changes)
 	maps.DeleteFunc(spec, func(_ string, v any) bool { return v == nil })
 	return &unstructured.Unstructured{Object: map[string]any{
@@ -102,7 +102,7 @@ func peers(n int) []any {
 }
 
 const (
-	versionRefused  = "version must be a semantic version of at least 2.15.0 without build metadata, for example 2.15.3"
+	versionRefused  = "version must be a semantic version of at least 2.15.0 without build metadata, for example 2.15.4"
 	tagsTooLong     = "serverTags keys must have 1 to 63 characters, and values at most 63"
 	tagKeyRefused   = "serverTags keys may contain only A-Z a-z 0-9 _ . -"
 	tagValueRefused = "serverTags values may contain only A-Z a-z 0-9 _ . -"
@@ -145,18 +145,18 @@ func TestNATSCreate(t *testing.T) {
 		"version 2.100.0":             {changes: fields{"version": "2.100.0"}, wantErr: ""},
 		"version 10.0.0":              {changes: fields{"version": "10.0.0"}, wantErr: ""},
 		"version 2.15.1-0a":           {changes: fields{"version": "2.15.1-0a"}, wantErr: ""},
-		"version with a v":            {changes: fields{"version": "v2.15.3"}, wantErr: versionRefused},
+		"version with a v":            {changes: fields{"version": "v2.15.4"}, wantErr: versionRefused},
 		"version of two numbers":      {changes: fields{"version": "2.151"}, wantErr: versionRefused},
-		"version with build metadata": {changes: fields{"version": "2.15.3+build"}, wantErr: versionRefused},
+		"version with build metadata": {changes: fields{"version": "2.15.4+build"}, wantErr: versionRefused},
 		"version too short": {
 			changes: fields{"version": "2.15"},
 			wantErr: "spec.version in body should be at least 5 chars long",
 		},
 		"version too long": {
-			changes: fields{"version": "2.15.3-" + strings.Repeat("a", 58)},
+			changes: fields{"version": "2.15.4-" + strings.Repeat("a", 58)},
 			wantErr: "spec.version: Too long",
 		},
-		"version of the greatest length": {changes: fields{"version": "2.15.3-" + strings.Repeat("a", 57)}},
+		"version of the greatest length": {changes: fields{"version": "2.15.4-" + strings.Repeat("a", 57)}},
 		"version missing":                {changes: fields{"version": nil}, wantErr: "spec.version: Required value"},
 		"replicas missing":               {changes: fields{"replicas": nil}, wantErr: "spec.replicas: Required value"},
 		"replicas below minimum": {
@@ -172,8 +172,8 @@ func TestNATSCreate(t *testing.T) {
 		"image empty":      {changes: image(fields{})},
 		"image repository": {changes: image(fields{"repository": "registry.example.com:5000/a-b/c_d/nats"})},
 		"image repository with a tag": {
-			changes: image(fields{"repository": "nats:2.15.3"}),
-			wantErr: "spec.image.repository: Invalid value: \"nats:2.15.3\"",
+			changes: image(fields{"repository": "nats:2.15.4"}),
+			wantErr: "spec.image.repository: Invalid value: \"nats:2.15.4\"",
 		},
 		"image repository with a digest": {
 			changes: image(fields{"repository": "nats@" + digest}),
@@ -345,22 +345,24 @@ func TestNATSCreate(t *testing.T) {
 			changes: jetstreamLimits(fields{"maxFileStore": "a lot"}),
 			wantErr: "spec.jetstream.limits.maxFileStore",
 		},
-		"lame duck at its limits": {changes: lameDuck(fields{"durationSeconds": int64(30), "gracePeriodSeconds": int64(29)})},
+		"lame duck at its limits": {changes: lameDuck(fields{"duration": "30s", "gracePeriod": "29s"})},
 		"lame duck too short": {
-			changes: lameDuck(fields{"durationSeconds": int64(29)}),
-			wantErr: "spec.lameDuck.durationSeconds: Invalid value: 29",
+			changes: lameDuck(fields{"duration": "29s"}),
+			wantErr: "must be from 30s to 5m",
 		},
+		"lame duck too long":       {changes: lameDuck(fields{"duration": "5m1s"}), wantErr: "must be from 30s to 5m"},
+		"lame duck without a unit": {changes: lameDuck(fields{"duration": "60"}), wantErr: "spec.lameDuck.duration"},
 		"lame duck without a grace period": {
-			changes: lameDuck(fields{"gracePeriodSeconds": int64(0)}),
-			wantErr: "spec.lameDuck.gracePeriodSeconds: Invalid value: 0",
+			changes: lameDuck(fields{"gracePeriod": "0s"}),
+			wantErr: "must be at least 1s",
 		},
 		"lame duck only a grace period": {
-			changes: lameDuck(fields{"durationSeconds": int64(30), "gracePeriodSeconds": int64(30)}),
-			wantErr: "must be less than durationSeconds",
+			changes: lameDuck(fields{"duration": "30s", "gracePeriod": "30s"}),
+			wantErr: "must be less than duration",
 		},
 		"lame duck grace period above the default": {
-			changes: lameDuck(fields{"gracePeriodSeconds": int64(120)}),
-			wantErr: "must be less than durationSeconds",
+			changes: lameDuck(fields{"gracePeriod": "120s"}),
+			wantErr: "must be less than duration",
 		},
 		"auth empty": {
 			changes: fields{"auth": map[string]any{}},
@@ -614,7 +616,7 @@ func TestNATSSpecIsStoredAsSent(t *testing.T) {
 	}
 
 	want := map[string]any{
-		"version": "2.15.3", "replicas": int64(3), "podTemplate": map[string]any{"spec": pod}, "jetstream": map[string]any{},
+		"version": "2.15.4", "replicas": int64(3), "podTemplate": map[string]any{"spec": pod}, "jetstream": map[string]any{},
 	}
 	if diff := cmp.Diff(want, stored.Object["spec"]); diff != "" {
 		t.Errorf("stored spec (-want +got):\n%s", diff)

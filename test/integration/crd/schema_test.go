@@ -251,7 +251,7 @@ var kinds = map[string]struct {
 			"Account .spec.accountRef.name",
 			`Ready .status.conditions[?(@.type=="Ready")].status`,
 			`Reason .status.conditions[?(@.type=="Ready")].reason`,
-			"Secret .status.secretName",
+			"Secret .status.secretRef.name",
 			"Expires .status.expiresAt (wide)",
 			"Public Key .status.publicKey (wide)",
 			"Age .metadata.creationTimestamp",

@@ -64,7 +64,7 @@ func TestClusterBootstraps(t *testing.T) {
 	}).Should(gomega.Succeed())
 }
 
-// A reconcile ends early when it takes back an object, or updates the records on the disks. It does the latter whenever
+// A reconcile ends early when it reclaims an object, or updates the records on the disks. It does the latter whenever
 // the amount of data has doubled.
 func TestClusterStaysReadyWhenAReconcileEndsEarly(t *testing.T) {
 	tier.FullOnly(t)

@@ -319,7 +319,7 @@ func TestSuccessorThatLosesItsNodeIsRecreatedWithTheGrownSize(t *testing.T) {
 	l.kubelet.MarkSchedulable(render.PodName(node))
 	l.Eventually(func(g gomega.Gomega) {
 		l.recovered(g)
-		g.Expect(l.cluster.Annotations).NotTo(gomega.HaveKey(v1beta2.AnnotationGrownVolumes))
+		g.Expect(l.cluster.Status.GrownVolumes).To(gomega.BeEmpty())
 		g.Expect(l.cluster.Status.AutomaticRecovery.Actions).To(gomega.HaveExactElements(
 			gomega.HaveField("Member", node), gomega.HaveField("FinishedAt", gomega.Not(gomega.BeNil()))))
 	}).Should(gomega.Succeed())
@@ -417,7 +417,7 @@ func TestNothingIsReplacedAutomaticallyInDoubt(t *testing.T) {
 
 	t.Log("All Nodes are gone")
 	l.destroyHost(third)
-	expectNoAction(l.waitsAt(autorecovery.GateNodeGone.Name, l.host(third).Name))
+	expectNoAction(l.waitsAt(autorecovery.GateNodeExists.Name, l.host(third).Name))
 
 	t.Log("One Node is gone, and the survivors have restarted")
 	l.restoreHost(second)
@@ -476,7 +476,7 @@ func TestOneRequestReplacesANodeWhoseHostIsGone(t *testing.T) {
 	pvcs := l.pvcs()
 
 	l.destroyHost(node)
-	l.Eventually(l.waitsAt(autorecovery.GateNodeGone.Name, "kubectl holdfast replace "+node+" --lost")).
+	l.Eventually(l.waitsAt(autorecovery.GateNodeExists.Name, "kubectl holdfast replace "+node+" --lost")).
 		Should(gomega.Succeed())
 
 	l.requestReplacement(l.nodes()[node], lostnode.NoLoss)

@@ -191,7 +191,7 @@ func TestEmptyDataDiskIsRebuilt(t *testing.T) {
 	l.loseVolumes("garage-storage-2", "data")
 	l.followAdvice(v1beta2.ReasonDataVolumeLost)
 	l.Eventually(l.recovered).Should(gomega.Succeed())
-	l.Expect(l.nodes()["garage-storage-2"].Annotations).NotTo(gomega.HaveKey(v1beta2.AnnotationAcceptDataLoss))
+	l.Expect(l.nodes()["garage-storage-2"].Annotations).NotTo(gomega.HaveKey(v1beta2.AnnotationAcceptDataVolumeLoss))
 	l.expectRebuilt()
 }
 

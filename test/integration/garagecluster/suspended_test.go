@@ -246,7 +246,7 @@ func TestSuspensionPausesAutomaticRecovery(t *testing.T) {
 
 	l.edit(l.cluster, suspendCluster)
 	l.setGracePeriod("30s")
-	l.Eventually(l.waitsAt(autorecovery.GateNodeGone.Name, l.host(lost).Name)).Should(gomega.Succeed())
+	l.Eventually(l.waitsAt(autorecovery.GateNodeExists.Name, l.host(lost).Name)).Should(gomega.Succeed())
 	l.Consistently(func(g gomega.Gomega) common.AutomaticRecoveryStatus {
 		return l.getCluster(g).Status.AutomaticRecovery
 	}, 12*time.Second).Should(gomega.BeZero())

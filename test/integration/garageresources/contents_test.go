@@ -203,9 +203,9 @@ func TestStoppedDeletionReportsItsLoss(t *testing.T) {
 	f.cancelDeletion(bucketKind, "scratch")
 	message := f.await(bucketKind, "scratch", v1beta1.ReasonPartlyDeleted)
 	token := f.expectStopped(app)
-	f.Expect(message).To(gomega.ContainSubstring(v1beta1.AnnotationAcceptObjectLoss + "=" + token))
+	f.Expect(message).To(gomega.ContainSubstring(v1beta1.AnnotationDismissLostObjects + "=" + token))
 
-	f.annotate(bucketKind, "scratch", v1beta1.AnnotationAcceptObjectLoss, token)
+	f.annotate(bucketKind, "scratch", v1beta1.AnnotationDismissLostObjects, token)
 	f.await(bucketKind, "scratch", v1beta1.ReasonSynced)
 	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.HaveLen(1))
 

@@ -63,7 +63,7 @@ func injectFaults(
 		Anytime: func(_, object string) bool { return !strings.HasSuffix(object, "/status") },
 		// Status writes are distinguished by the journal fields that they contain.
 		Part: func(_ string, body []byte) (part string, ours bool) {
-			for _, field := range []string{"holder", "managedGrants", "previousKey", "replacedAt", "createdAt"} {
+			for _, field := range []string{"ownerUid", "managedGrants", "previousKey", "replacedAt", "createdAt"} {
 				if strings.Contains(string(body), field) {
 					part += field + " "
 				}
@@ -136,8 +136,8 @@ func expectDeletionSurvivesFaults(f *fixture, fault crashinject.Ending) {
 	converge("delete a GarageBucket that retains the rest", bucketKind, "kept", 2, 3)
 	f.apply(bucketKind, "kept", "")
 	token := emptying.JournalOf(f.observed("kept")).KeyID
-	f.annotate(bucketKind, "kept", v1beta1.AnnotationAcceptObjectLoss, token)
-	converge("take it back and accept the loss", bucketKind, "kept", 2, 2)
+	f.annotate(bucketKind, "kept", v1beta1.AnnotationDismissLostObjects, token)
+	converge("reclaim it and accept the loss", bucketKind, "kept", 2, 2)
 	f.Expect(f.observed("kept").Quotas.MaxObjects).To(gomega.HaveValue(gomega.BeEquivalentTo(throwawayQuota)))
 
 	if fault == crashinject.Lost { // a dozen failures in a row would back off for minutes
@@ -172,7 +172,7 @@ func expectRecoveryFromFaults(f *fixture, fault crashinject.Ending) {
 	f.apply(keyKind, "app", readOnly)
 	converge("revoke", keyKind, "app", 1, 1)
 	f.Expect(first.write()).To(beForbidden())
-	f.apply(keyKind, "app", readOnly+"rotation: {revision: a, overlapSeconds: 0}")
+	f.apply(keyKind, "app", readOnly+"rotation: {revision: a, overlap: 0s}")
 	converge("rotate", keyKind, "app", 1, 1)
 	f.Expect(first.list()).To(beForbidden())
 	f.Must(f.s3("app", "photos").list())
@@ -201,7 +201,7 @@ func expectRecoveryFromFaults(f *fixture, fault crashinject.Ending) {
 	f.apply(keyKind, "creator", creator)
 	converge("create a key that creates buckets", keyKind, "creator", 0, 2)
 	f.Must(f.s3("creator", "mine").put("", ""))
-	f.apply(keyKind, "creator", creator+"rotation: {revision: a, overlapSeconds: 0}")
+	f.apply(keyKind, "creator", creator+"rotation: {revision: a, overlap: 0s}")
 	converge("rotate with a bucket", keyKind, "creator", 1, 2)
 
 	f.Must(f.s3("creator", "mine").write())

@@ -130,11 +130,11 @@ func expectRotationAndRevocation(f *fixture) {
 	// A revocation reaches both keys, and another rotation waits for the overlap.
 	f.apply(keyKind, "app", readOnly+"rotation: {revision: b}")
 	f.await(keyKind, "app", v1beta1.ReasonRotationPending)
-	f.AwaitGate(keyKind, "app", v1beta1.ReasonRotationPending, "unlimited")
+	f.AwaitGate(keyKind, "app", "OverlapEnded", "unlimited")
 	f.Expect([]error{first.write(), second.write()}).To(gomega.HaveEach(beForbidden()))
 	f.Must(errors.Join(first.list(), second.list()))
 
-	f.ready(keyKind, "app", readOnly+"rotation: {revision: b, overlapSeconds: 0}")
+	f.ready(keyKind, "app", readOnly+"rotation: {revision: b, overlap: 0s}")
 	third := f.s3("app", "photos")
 	f.Expect([]error{first.list(), second.list()}).To(gomega.HaveEach(beForbidden()))
 	f.Must(third.list())
@@ -172,7 +172,7 @@ func TestBucketAdoptionAndDeletion(t *testing.T) {
 
 	f.Delete(bucketKind, "twin")
 	f.await(bucketKind, "twin", v1beta1.ReasonBucketNotEmpty)
-	f.AwaitGate(bucketKind, "twin", v1beta1.ReasonBucketNotEmpty, "0s")
+	f.AwaitGate(bucketKind, "twin", "BucketEmpty", "0s")
 	f.cancelDeletion(bucketKind, "twin")
 	f.await(bucketKind, "twin", v1beta1.ReasonSynced)
 

@@ -39,7 +39,7 @@ func TestRotationKeepsBuckets(t *testing.T) {
 	f.Expect(f.s3("app", "photos").list()).To(beForbidden(), "what leaves the spec is not inherited")
 
 	f.Must(errors.Join(late.put("", ""), late.write()))
-	f.ready(keyKind, "app", creator+"rotation: {revision: a, overlapSeconds: 0}")
+	f.ready(keyKind, "app", creator+"rotation: {revision: a, overlap: 0s}")
 	f.Expect(late.list()).To(beForbidden())
 	f.Expect(f.s3("app", "late").Get(ctx, f.server, "object")).To(gomega.BeEquivalentTo("content"))
 

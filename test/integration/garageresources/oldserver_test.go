@@ -69,15 +69,15 @@ func TestMarkersThatOnlyTheListShows(t *testing.T) {
 
 	// Both resources are lost, and the bucket has surplus markers.
 	stop()
-	addMarker(f.bucket("photos").Holder)
-	addMarker(f.bucket("photos").Holder)
+	addMarker(f.bucket("photos").OwnerUID)
+	addMarker(f.bucket("photos").OwnerUID)
 	f.restore(f.lose(bucketKind, "photos"))
 	f.restore(f.lose(keyKind, "app"))
 
 	stop = f.startOperator(nil, transport)
 	f.Eventually(func() string { return f.Condition(bucketKind, "photos", v1beta1.ConditionReady).Reason }).
 		Should(gomega.BeElementOf(v1beta1.ReasonSynced, v1beta1.ReasonBucketConflict))
-	f.Expect(f.bucket("photos").BucketID).To(gomega.Equal(id), "the bucket was not taken back")
+	f.Expect(f.bucket("photos").BucketID).To(gomega.Equal(id), "the bucket was not reclaimed")
 	f.awaitEvent(managed.EventReclaimed, id)
 	f.await(keyKind, "app", v1beta1.ReasonSynced)
 	f.Expect(app.Get(t.Context(), f.server, "object")).To(gomega.BeEquivalentTo("content"))
@@ -87,7 +87,7 @@ func TestMarkersThatOnlyTheListShows(t *testing.T) {
 
 	// A bucket that is already held loses its surplus too. After that, drift checks write nothing and share a list.
 	stop()
-	addMarker(f.bucket("photos").Holder)
+	addMarker(f.bucket("photos").OwnerUID)
 	f.startOperator(nil, transport)
 	f.Eventually(listed).Should(gomega.HaveField("Markers", gomega.HaveLen(1)))
 

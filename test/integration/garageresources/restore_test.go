@@ -200,7 +200,7 @@ func TestKeyRecordsSurviveTheStatus(t *testing.T) {
 	f.Must(errors.Join(first.list(), second.list(), f.s3("app", "videos").write()))
 	f.Expect(f.garageKey(second.AccessKey).Expiration.Year()).To(gomega.Equal(2099))
 
-	f.ready(keyKind, "app", readOnly+"rotation: {revision: a, overlapSeconds: 0}")
+	f.ready(keyKind, "app", readOnly+"rotation: {revision: a, overlap: 0s}")
 	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.ConsistOf(
 		gomega.HaveField("ID", second.AccessKey), gomega.HaveField("ID", importedID)))
 
@@ -349,7 +349,7 @@ func TestObjectsWithoutMarkersAreMarkedInPlace(t *testing.T) {
 		Error().To(gomega.Succeed())
 	f.Patch(f.Object("Secret", "app"), `{"metadata":{"annotations":{"`+owner.Annotation+`":null}}}`)
 	for kind, name := range map[string]string{bucketKind: "photos", keyKind: "app"} {
-		f.Must(f.Client.Status().Patch(t.Context(), f.Object(kind, name), mergePatch(`{"status":{"holder":null}}`)))
+		f.Must(f.Client.Status().Patch(t.Context(), f.Object(kind, name), mergePatch(`{"status":{"ownerUid":null}}`)))
 	}
 
 	f.startOperator(nil, nil)
@@ -475,7 +475,7 @@ func TestUnconfirmedTakeBackIsRepeated(t *testing.T) {
 			f.ready(kind, "app", "deletionPolicy: Retain")
 			f.deleteAndWait(kind, "app")
 			holder := func() string {
-				value, _, _ := unstructured.NestedString(env.Get(f, "app", f.Object(kind, "app")).Object, "status", "holder")
+				value, _, _ := unstructured.NestedString(env.Get(f, "app", f.Object(kind, "app")).Object, "status", "ownerUid")
 				return value
 			}
 
@@ -485,7 +485,7 @@ func TestUnconfirmedTakeBackIsRepeated(t *testing.T) {
 			f.Expect(holder()).To(gomega.BeEmpty())
 			hasNoQuorum.Store(false)
 			f.ready(kind, "app", "")
-			f.awaitEvent(managed.EventReclaimed, "Took back")
+			f.awaitEvent(managed.EventReclaimed, "Reclaimed")
 		})
 	}
 }

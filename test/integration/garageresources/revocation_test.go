@@ -232,7 +232,7 @@ func TestLeakedKeyCannotOutliveItsRotation(t *testing.T) {
 	f.Must(leaked.put("", ""))
 	failing.Store("AddBucketAlias")
 
-	f.apply(keyKind, "app", "rotation: {revision: a, overlapSeconds: 0}")
+	f.apply(keyKind, "app", "rotation: {revision: a, overlap: 0s}")
 	f.await(keyKind, "app", v1beta1.ReasonReconcileFailed)
 	f.Expect(leaked.list()).To(beForbidden())
 

@@ -158,7 +158,7 @@ func (f *fixture) snapshotAndRevoke() map[string]s3Client {
 	f.deleteAndWait(keyKind, "unmarked")
 	f.deleteAndWait(keyKind, "deleted")
 	f.deleteAndWait(keyKind, "imported")
-	f.ready(keyKind, "rotated", readOnly+`rotation: {revision: "2", overlapSeconds: 0}`)
+	f.ready(keyKind, "rotated", readOnly+`rotation: {revision: "2", overlap: 0s}`)
 	f.ready(keyKind, "narrowed", "")
 
 	f.apply(keyKind, "expired", readOnly+`expiresAt: "2020-01-01T00:00:00Z"`)

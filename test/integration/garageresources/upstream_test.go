@@ -92,7 +92,7 @@ func TestTakenOverKeyKeepsOnlyWhatItsGrantsAllow(t *testing.T) {
 		id := tenant.secret(name)["access-key-id"]
 		f.Expect(f.admin.UpdateKey(t.Context(), id, adminapi.KeyUpdate{Name: name})).Error().To(gomega.Succeed())
 		f.Must(f.Client.Status().Patch(t.Context(), tenant.Object(keyKind, name),
-			mergePatch(`{"status": {"holder": null, "managedGrants": null, "sharedBucketIds": null}}`)))
+			mergePatch(`{"status": {"ownerUid": null, "managedGrants": null, "sharedBucketIds": null}}`)))
 		f.apply(grantKind, name, "from: [{kind: GarageKey, namespace: %s}], to: [{kind: GarageKey, name: %s}]",
 			tenant.Namespace, id)
 	}

@@ -188,7 +188,7 @@ func TestForgedStatusRevokesAndTakesNothing(t *testing.T) {
 	eve.editStatus(
 		accountKind,
 		"thief",
-		fmt.Sprintf("{publicKey: %s, jwt: %s, holder: null}", victim.PublicKey, victim.JWT),
+		fmt.Sprintf("{publicKey: %s, jwt: %s, ownership: null}", victim.PublicKey, victim.JWT),
 	)
 
 	l.start()

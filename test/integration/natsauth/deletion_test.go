@@ -121,7 +121,7 @@ func TestWatchedNamespaceIsDeletedAcrossARestart(t *testing.T) {
 	l.awaitLockedOut(guestConn, guest)
 	team.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
 
-	team.annotate(accountKind, "data", v1beta1.AnnotationForceDelete, "data")
+	team.annotate(accountKind, "data", v1beta1.AnnotationAcceptStreamAccessLoss, "data")
 	for _, object := range objects {
 		team.AwaitGone(object.GetKind(), object.GetName())
 	}
@@ -168,8 +168,33 @@ func TestAccountReturnsAfterAnUnrecordedDeletion(t *testing.T) {
 
 	l := runningLab(t, 1, 1)
 	shop := l.credentials("shop")
+	l.stopAndDeleteOrders()
+
+	l.start()
+	l.connect(0, shop)
+}
+
+// A server refuses a JWT that was issued before the last deletion, even if it has never had that JWT.
+func TestAccountReturnsAfterADeletionBetweenSigningAndPushing(t *testing.T) {
+	t.Parallel()
+
+	l := runningLab(t, 1, 1)
+	shop := l.credentials("shop")
+	l.stopAndDeleteOrders()
+	unpushed := env.Get(l, "orders", &v1beta1.NatsAccount{})
+	unpushed.Status.Distribution.Current = new(int32(0))
+	l.Must(l.Client.Status().Update(t.Context(), unpushed))
+	l.Must(errors.Join(l.servers[0].Stop(), l.servers[0].Start())) // the process must not know the JWT either
+
+	l.start()
+	l.connect(0, shop)
+}
+
+// stopAndDeleteOrders stops the controller, and deletes the account orders from the server.
+func (l *lab) stopAndDeleteOrders() {
+	l.Helper()
 	key := l.account("orders").PublicKey
-	conn := l.connect(0, shop)
+	conn := l.connect(0, l.credentials("shop"))
 	admin := l.connect(0, l.addUser("admin", "sys"))
 	l.stop()
 	signer, _ := keys.Parse(env.Get(l, "demo-operator-signing-1", &corev1.Secret{}).Data["seed"], nkeys.PrefixByteOperator)
@@ -178,9 +203,6 @@ func TestAccountReturnsAfterAnUnrecordedDeletion(t *testing.T) {
 
 	l.Must(admin.Publish("$SYS.REQ.CLAIMS.DELETE", []byte(l.encode(deletion, signer))))
 	l.Eventually(conn.IsClosed).Should(gomega.BeTrue())
-
-	l.start()
-	l.connect(0, shop)
 }
 
 func TestUserDeletedAfterItsAccountStaysRevoked(t *testing.T) {

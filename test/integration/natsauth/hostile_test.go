@@ -275,7 +275,7 @@ func TestNamespaceDeletionRevokesOrReports(t *testing.T) {
 	l.Eventually(selfIssuedConn.IsClosed).Should(gomega.BeTrue(), "a stream must not keep the account open")
 	team.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
 
-	force := l.mergePatch("metadata: {annotations: {" + v1beta1.AnnotationForceDelete + ": data}}")
+	force := l.mergePatch("metadata: {annotations: {" + v1beta1.AnnotationAcceptStreamAccessLoss + ": data}}")
 	l.Must(l.Client.Patch(t.Context(), team.Object(accountKind, "data"), force))
 	team.AwaitGone(accountKind, "data")
 	l.Expect(l.unrevokedKeys()).To(gomega.BeEmpty())

@@ -80,7 +80,7 @@ func TestKeysWithoutSystemConnection(t *testing.T) {
 		waits := slices.Contains([]string{"no-seed", "orphan", "spare"}, tc.name)
 		l.Expect(strings.Contains(fmt.Sprint(status), "type:Stalled")).To(gomega.Equal(!waits), tc.name)
 		if tc.name == "spare" {
-			l.AwaitGate(tc.kind, tc.name, tc.reason, "unlimited")
+			l.AwaitGate(tc.kind, tc.name, "SystemAccountReferenced", "unlimited")
 		}
 
 		l.removeAndWait(tc.kind, tc.name)

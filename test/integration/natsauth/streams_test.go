@@ -38,7 +38,7 @@ func TestStreamsBlockAccountDeletion(t *testing.T) {
 	l.edit(accountKind, "data", "limits: null")
 	l.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
 
-	l.annotate(accountKind, "data", v1beta1.AnnotationForceDelete, "false") // only its name is consent
+	l.annotate(accountKind, "data", v1beta1.AnnotationAcceptStreamAccessLoss, "false") // only its name is consent
 	l.Delete(accountKind, "data")
 	l.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
 
@@ -117,7 +117,7 @@ func TestForcedDeletionInATerminatingNamespace(t *testing.T) {
 	team.removeAndWait(userKind, "owner")
 	team.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
 
-	force := l.mergePatch("metadata: {annotations: {" + v1beta1.AnnotationForceDelete + ": data}}")
+	force := l.mergePatch("metadata: {annotations: {" + v1beta1.AnnotationAcceptStreamAccessLoss + ": data}}")
 	l.Must(l.Client.Patch(t.Context(), team.Object(accountKind, "data"), force))
 	team.AwaitGone(accountKind, "data")
 

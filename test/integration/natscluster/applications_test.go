@@ -144,10 +144,11 @@ func (l *disks) filterJobs(consumer, filter string) {
 	})
 }
 
-// startOverlappingQueue removes the filter of the consumer "wide" of a work queue, which the servers accept.
+// startOverlappingQueue removes the filter of the consumer "wide" of a work queue, which servers before 2.15.4 accept.
 func startOverlappingQueue(t *testing.T) *disks {
 	t.Helper()
-	l := startDisksUnder(t, 20, "", scrubbing)
+	oldest, _ := realnats.Oldest()
+	l := startDisksUnder(t, 20, "", scrubbing, ofVersion(oldest))
 	l.use(func(js jetstream.JetStream) error {
 		l.ok(js.CreateStream(l.Context(), jetstream.StreamConfig{
 			Name: "jobs", Subjects: []string{"jobs.*"}, Retention: jetstream.WorkQueuePolicy, Replicas: 3,

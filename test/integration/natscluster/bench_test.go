@@ -64,7 +64,7 @@ func BenchmarkUnderLoad(b *testing.B) {
 // times and once with short ones.
 func BenchmarkManyClients(b *testing.B) {
 	for name, times := range map[string]v1beta1.LameDuck{
-		"default": {}, "short": {DurationSeconds: 30, GracePeriodSeconds: 5},
+		"default": {}, "short": {Duration: "30s", GracePeriod: "5s"},
 	} {
 		b.Run(name, func(b *testing.B) {
 			l := start(b)

@@ -66,7 +66,7 @@ func TestStaticCalloutAndMappings(t *testing.T) {
 	service.Issuer, _ = nkeys.CreateAccount()
 	service.XKey, _ = nkeys.CreateCurveKeys()
 	auth.AuthCallout.XKey, _ = service.XKey.PublicKey()
-	auth.AuthCallout.TimeoutSeconds = 10
+	auth.AuthCallout.Timeout = "10s"
 	auth.Accounts[1].JetStream = &v1beta1.AccountJetStream{}
 	auth.Accounts[1].MaxConnections = 20
 	cluster.Spec.StaticAuth = auth
@@ -137,7 +137,7 @@ func TestCalloutAndMappingsInTheDefaultAccount(t *testing.T) {
 	service.XKey, _ = nkeys.CreateCurveKeys()
 	xkey, _ := service.XKey.PublicKey()
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
-		s.StaticAuth.AuthCallout = v1beta1.StaticAuthCallout{User: "callout", Issuer: issuer, XKey: xkey, TimeoutSeconds: 10}
+		s.StaticAuth.AuthCallout = v1beta1.StaticAuthCallout{User: "callout", Issuer: issuer, XKey: xkey, Timeout: "10s"}
 		s.Rollout.Paused = new(true)
 	})
 

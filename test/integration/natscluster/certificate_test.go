@@ -24,6 +24,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/testca"
@@ -96,7 +97,7 @@ func TestClientCertificate(t *testing.T) {
 	l := start(t)
 	host := "relay." + l.Namespace + ".svc"
 	cluster := withoutSystemUser(plain("relay", 3))
-	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "relay-client"}}
+	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "relay-client"}}
 	l.Add(cluster)
 	missing := func(cluster *v1beta1.NatsCluster) bool {
 		c := condition(cluster, v1beta1.ConditionProgressing)
@@ -258,7 +259,7 @@ func TestRenewedCertificatesAreLoaded(t *testing.T) {
 	ca := newAuthority(t)
 	host := "nats.example.com"
 	cluster := trusting(withJetStream("demo", 3))
-	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "demo-client"}}
+	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "demo-client"}}
 
 	l.Add(trust(operator), credentials(operator), tlsSecret("demo-client", pair(t, ca, host, time.Hour)), cluster)
 	l.untilSteady("demo")
@@ -322,7 +323,7 @@ func TestNewCAKeepsTheClusterConnected(t *testing.T) {
 
 	cluster := trusting(withJetStream("demo", 3))
 	cluster.Spec.Routes.TLS.SecretRef.Name = "both"
-	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "both"}}
+	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "both"}}
 	cluster.Spec.Rollout.Paused = new(true)
 
 	l.Add(tlsSecret("both", issue()), cluster)

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -41,8 +42,8 @@ var verified = v1beta1.ClientAuth{CASecretRef: v1beta1.SecretKeyReference{Name: 
 func startSecured(t *testing.T, cluster *v1beta1.NatsCluster) secured {
 	t.Helper()
 	l := secured{lab: start(t), t: t, servers: newAuthority(t), clients: newAuthority(t)}
-	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "server"}}
-	cluster.Spec.LameDuck.GracePeriodSeconds = 1
+	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "server"}}
+	cluster.Spec.LameDuck.GracePeriod = "1s"
 	l.Add(tlsSecret("server", l.serverPair(time.Hour)), tlsSecret("clients", pair(t, l.clients, "app.example", time.Hour)))
 	return l
 }
@@ -223,7 +224,7 @@ func TestUsersAreIdentifiedByCertificate(t *testing.T) {
 
 	edge, hub := l.edgeOf(l.Namespace)
 	hub.Spec.TLS.CA.SecretKeyRef.Name = "server"
-	hub.Spec.TLS.ClientCertificate.SecretName = "clients"
+	hub.Spec.TLS.ClientCertificate.SecretRef.Name = "clients"
 	l.Add(hub, edge)
 	l.Eventually(l.leavesOfDemo).Should(gomega.HaveLen(1))
 

@@ -100,7 +100,7 @@ func TestThirdReplicaOutlivesACopyOfTheDamagedOne(t *testing.T) {
 	leaving := members[1]
 	intact := members[2]
 	pvc := env.Get(l, "data-"+leaving+"-0", &corev1.PersistentVolumeClaim{})
-	l.annotate(natsv1beta1.AnnotationForceUnverified, string(pvc.UID))
+	l.annotate(natsv1beta1.AnnotationAcceptUnverifiedReplicas, string(pvc.UID))
 
 	l.annotate(v1beta1.AnnotationReplaceServer, leaving)
 	l.untilReported(v1beta1.ReasonReplicasDiffer)
@@ -112,7 +112,8 @@ func TestThirdReplicaOutlivesACopyOfTheDamagedOne(t *testing.T) {
 	l.Eventually(func() string { return fmt.Sprint(l.cluster("demo").Status.Waits) }).
 		Should(gomega.MatchRegexp("waiting for %[1]s to join the meta group.*describe pod %[1]s-0", leaving))
 	l.Eventually(func() any { return l.cluster("demo").Annotations }).Should(gomega.And(
-		gomega.Not(gomega.HaveKey(v1beta1.AnnotationKeepReplica)), gomega.HaveKey(natsv1beta1.AnnotationForceUnverified)))
+		gomega.Not(gomega.HaveKey(v1beta1.AnnotationAcceptKeptReplica)),
+		gomega.HaveKey(natsv1beta1.AnnotationAcceptUnverifiedReplicas)))
 	l.Eventually(func() bool {
 		c := l.cluster("demo")
 		return isRepaired(c) && steadystate.NATSReached(c) && c.Status.SpareServer == "" && len(c.Status.Removals) == 0

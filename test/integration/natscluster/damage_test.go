@@ -27,8 +27,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
@@ -58,7 +58,9 @@ func startDisksWith(t *testing.T, count int, auth string) *disks {
 	return startDisksUnder(t, count, auth, controllerOptions{storeCheckImage: "controller:1"})
 }
 
-func startDisksUnder(t *testing.T, count int, auth string, controller controllerOptions) *disks {
+func startDisksUnder(
+	t *testing.T, count int, auth string, controller controllerOptions, edits ...func(*v1beta1.NatsClusterSpec),
+) *disks {
 	t.Helper()
 	tier.FullOnly(t)
 	t.Parallel()
@@ -71,6 +73,9 @@ func startDisksUnder(t *testing.T, count int, auth string, controller controller
 
 	l.stopControllers = l.startController(controller)
 	cluster := withJetStream("demo", 3)
+	for _, edit := range edits {
+		edit(&cluster.Spec)
+	}
 	if auth != "" {
 		cluster.Spec.StaticAuth = l.staticAuth(auth)
 		l.login = url.UserPassword("app", oldPassword).String() + "@"
@@ -160,7 +165,7 @@ func (l *disks) follow(keep string) {
 				continue
 			}
 			if keep != "" {
-				l.annotate(v1beta1.AnnotationKeepReplica, args[len(args)-1])
+				l.annotate(v1beta1.AnnotationAcceptKeptReplica, args[len(args)-1])
 			}
 			l.annotate(v1beta1.AnnotationRepairServer, path.Base(args[3]))
 			return

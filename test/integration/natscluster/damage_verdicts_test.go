@@ -62,8 +62,8 @@ func TestLastGoodReplicaIsProtectedAndItsLossIsReported(t *testing.T) {
 	l.annotate(common.AnnotationVerify, "2")
 	verified := l.until("demo", "verified", hasVerified("2"))
 	l.Expect(verified).To(gomega.Satisfy(isLost))
-	l.Expect(l.command("LostMessagesAccepted")).To(gomega.HaveSuffix(verified.Status.MessageLoss.ID))
-	l.annotate(v1beta1.AnnotationAcceptLostMessages, verified.Status.MessageLoss.ID)
+	l.Expect(l.command("LostMessagesDismissed")).To(gomega.HaveSuffix(verified.Status.MessageLoss.ID))
+	l.annotate(v1beta1.AnnotationDismissLostMessages, verified.Status.MessageLoss.ID)
 	l.expectMessages("orders", 900, func(i int) bool { return i >= 628 && i <= 836 })
 }
 
@@ -119,9 +119,9 @@ func TestRescanOfARepairIsRetriedAndCanBeSkipped(t *testing.T) {
 	l.Eventually(requests.Load).Should(gomega.BeNumerically(">", 2))
 
 	id := repairplan.ID(l.cluster("demo").Status.Repair)
-	l.Expect(l.command("ReplicasExamined")).To(gomega.HaveSuffix(v1beta1.AnnotationForceRepair + "=" + id))
+	l.Expect(l.command("ReplicasExamined")).To(gomega.HaveSuffix(v1beta1.AnnotationAcceptEarlierScans + "=" + id))
 
-	l.annotate(v1beta1.AnnotationForceRepair, id)
+	l.annotate(v1beta1.AnnotationAcceptEarlierScans, id)
 	l.expectRepaired(900)
 }
 

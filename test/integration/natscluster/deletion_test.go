@@ -89,6 +89,23 @@ func TestDeletionGuard(t *testing.T) {
 	l.Eventually(l.gone("demo")).Should(gomega.BeTrue())
 }
 
+func TestForceDeleteWithAnotherValueIsReportedAndIgnored(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	l.Add(withJetStream("demo", 1))
+	l.untilSteady("demo")
+	fill(t, l.clientURL("demo-0"), 1)
+
+	l.annotate(v1beta1.AnnotationForceDelete, "no")
+	l.Expect(l.Client.Delete(t.Context(), l.cluster("demo"))).To(gomega.Succeed())
+	blocked := l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
+	l.Expect(condition(blocked, v1beta1.ConditionDeleting).Message).
+		To(gomega.ContainSubstring(`the value "no" of %s has no effect`, v1beta1.AnnotationForceDelete))
+
+	l.annotate(v1beta1.AnnotationForceDelete, "true")
+	l.Eventually(l.gone("demo")).Should(gomega.BeTrue())
+}
+
 // Deletion is immediate if the cluster has no streams, never ran, or is force-deleted.
 func TestDeletionWithoutData(t *testing.T) {
 	t.Parallel()
@@ -144,11 +161,14 @@ func TestDeletionInTheForeground(t *testing.T) {
 		t.Errorf("in the background: %v", err)
 	}
 
-	l.edit(l.cluster("demo"), func(o client.Object) {
-		o.SetAnnotations(map[string]string{v1beta1.AnnotationForceDelete: "False"})
-	})
-	l.Expect(l.Client.Delete(t.Context(), l.cluster("demo"), foreground, client.DryRunAll)).
-		To(gomega.MatchError(gomega.ContainSubstring("--cascade=background")))
+	for _, value := range []string{"False", "no", "0", "True", " "} {
+		l.annotate(v1beta1.AnnotationForceDelete, value)
+		l.Expect(l.Client.Delete(t.Context(), l.cluster("demo"), foreground, client.DryRunAll)).
+			To(gomega.MatchError(gomega.MatchRegexp("has no effect.*--cascade=background")), "%q", value)
+	}
+
+	l.annotate(v1beta1.AnnotationForceDelete, "true")
+	l.Expect(l.Client.Delete(t.Context(), l.cluster("demo"), foreground, client.DryRunAll)).To(gomega.Succeed())
 
 	l.edit(l.cluster("demo"), func(o client.Object) {
 		metav1.SetMetaDataAnnotation(&o.(*v1beta1.NatsCluster).ObjectMeta, v1beta1.AnnotationForceDelete, "")

@@ -13,7 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 )
@@ -59,7 +59,7 @@ func TestEmptyDiskIsReportedAndTheEarlierOneIsRefused(t *testing.T) {
 	lost := l.untilSteady("demo").Status.MessageLoss
 	l.Expect(lost.Disks).To(gomega.HaveLen(1))
 
-	l.annotate(v1beta1.AnnotationAcceptLostMessages, lost.ID)
+	l.annotate(v1beta1.AnnotationDismissLostMessages, lost.ID)
 	l.until("demo", "without a wait", func(c *v1beta1.NatsCluster) bool { return len(c.Status.Waits) == 0 })
 	l.expectFirstVolumes()
 }

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
@@ -143,7 +144,7 @@ func TestTLSServerName(t *testing.T) {
 	l := start(t)
 	operator := testjwt.NewOperator("main")
 	cluster := trusting(withJetStream("demo", 1))
-	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "crt"}, ServerName: "example.org"}
+	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "crt"}, ServerName: "example.org"}
 	secret := tlsSecret("crt", pair(t, newAuthority(t), "nats.example.com", time.Hour))
 	l.Add(trust(operator), credentials(operator), secret, cluster)
 

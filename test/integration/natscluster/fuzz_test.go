@@ -99,7 +99,7 @@ func (d specGenerator) spec() any {
 		"version": version, "replicas": d.One(int64(1), int64(3), int64(3), int64(2), int64(5)),
 	}
 	d.Maybe(spec, 10, "version", func() any {
-		return d.One("2.15.2", "2.16.0", "2.14.9", "two", "2.15.3+b1", "2.15.3-rc.1")
+		return d.One("2.15.2", "2.16.0", "2.14.9", "two", "2.15.4+b1", "2.15.4-rc.1")
 	})
 	d.Maybe(spec, 20, "replicas", func() any { return d.One(int64(0), int64(64), int64(65), "3") })
 

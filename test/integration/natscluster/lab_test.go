@@ -48,11 +48,12 @@ func TestMain(m *testing.M) { env.Parallel(m, 7) }
 const (
 	// wait is the timeout for any expected change, generous enough for a busy host.
 	wait = 4 * time.Minute
-	// version is the default nats-server version.
-	version = "2.15.3"
 	// controllerNamespace is the value of Reconciler.Namespace.
 	controllerNamespace = "holdfast"
 )
+
+// version is the default nats-server version.
+var version = realnats.Version()
 
 var exporter = render.ExporterDefaults{Repository: "natsio/prometheus-nats-exporter", Tag: "0.20.2"}
 

@@ -20,10 +20,11 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -100,7 +101,7 @@ func preloading(cluster *v1beta1.NatsCluster) *v1beta1.NatsCluster {
 func (l *lab) serviceHost(service string) string { return service + "." + l.Namespace + ".svc" }
 
 func fromSecret(name string) v1beta1.CertificateSource {
-	return v1beta1.CertificateSource{SecretRef: v1beta1.SecretReference{Name: name}}
+	return v1beta1.CertificateSource{SecretRef: common.SecretReference{Name: name}}
 }
 
 // untilPolled is like until, for changes that trigger no watch event.
@@ -340,7 +341,7 @@ func TestOwnMetaGroupBlocksJoining(t *testing.T) {
 	l := start(t)
 	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
-	l.expectBlocked("demo", v1beta1.ReasonOwnMetaGroup, []string{v1beta1.AnnotationForceMetaGroupChange},
+	l.expectBlocked("demo", v1beta1.ReasonOwnMetaGroup, []string{v1beta1.AnnotationAcceptMetaGroupChange},
 		func(s *v1beta1.NatsClusterSpec) { s.Gateway = l.gateway("demo", v1beta1.DiscoveryExplicit) })
 
 	// The documented way to connect an existing cluster keeps its streams.
@@ -352,7 +353,7 @@ func TestOwnMetaGroupBlocksJoining(t *testing.T) {
 		l.Add(tlsSecret(name+"-gateway", pair(t, ca, l.serviceHost(name+"-gateway"), time.Hour)))
 	}
 	l.edit(l.cluster("demo"), func(o client.Object) {
-		o.SetAnnotations(map[string]string{v1beta1.AnnotationForceMetaGroupChange: "join:west"})
+		o.SetAnnotations(map[string]string{v1beta1.AnnotationAcceptMetaGroupChange: "join:west"})
 	})
 
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Gateway = l.gateway("demo", v1beta1.DiscoveryExplicit) })

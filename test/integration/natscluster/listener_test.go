@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -24,7 +25,7 @@ func TestToggleClientTLS(t *testing.T) {
 	l, _ := startTrusting(t)
 	l.Add(tlsSecret("demo-client", pair(t, newAuthority(t), "demo."+l.Namespace+".svc", time.Hour)))
 
-	for _, listener := range []*v1beta1.ListenerTLS{{SecretRef: v1beta1.SecretReference{Name: "demo-client"}}, nil} {
+	for _, listener := range []*v1beta1.ListenerTLS{{SecretRef: common.SecretReference{Name: "demo-client"}}, nil} {
 		from := l.mark()
 		l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.TLS = listener })
 		cluster := l.untilSteady("demo")
@@ -49,7 +50,7 @@ func TestOldCertificateSecretDeleted(t *testing.T) {
 	host := "demo." + l.Namespace + ".svc"
 	named := func(name string) func(*v1beta1.NatsClusterSpec) {
 		return func(spec *v1beta1.NatsClusterSpec) {
-			spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: name}}
+			spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: name}}
 		}
 	}
 	l.Add(tlsSecret("first", pair(t, newAuthority(t), host, time.Hour)))

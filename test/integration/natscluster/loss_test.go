@@ -76,7 +76,7 @@ func TestReplacementOfAPendingServerBlocks(t *testing.T) {
 	p.annotate(v1beta1.AnnotationReplaceServer, "demo-3")
 	p.until("demo", "requested", func(c *v1beta1.NatsCluster) bool { return len(c.Annotations) == 0 })
 
-	p.annotate(v1beta1.AnnotationAcceptDataLoss, "demo-3:an-earlier-volume")
+	p.annotate(v1beta1.AnnotationAcceptServerLoss, "demo-3:an-earlier-volume")
 	blocked := p.until("demo", "blocked", func(c *v1beta1.NatsCluster) bool {
 		isListed := observe.LastSeen(c, "demo-3").InventoryVolumeUID != ""
 		return len(c.Annotations) == 0 && isListed &&
@@ -85,7 +85,7 @@ func TestReplacementOfAPendingServerBlocks(t *testing.T) {
 
 	p.Expect(conditionsOf(blocked)).To(gomega.ContainSubstring("kubectl holdfast replace demo/demo-3"))
 	p.Expect(kitwait.Remedies(blocked.Status.Waits)).To(gomega.ContainElement(gomega.HaveField("WithoutPlugin",
-		gomega.ContainElement(gomega.ContainSubstring("accept-data-loss=demo-3:%s", pvc.UID)))))
+		gomega.ContainElement(gomega.ContainSubstring("accept-server-loss=demo-3:%s", pvc.UID)))))
 	p.Expect(conditionsOf(blocked)).To(gomega.ContainSubstring("can discard stream %s", stream))
 	p.Expect(blocked.Status.Removals).To(gomega.ConsistOf(gomega.HaveField("Phase", v1beta1.RemovalRequested)))
 
@@ -106,6 +106,8 @@ func TestUnloadedAccountBlocksRemovalAndDeletion(t *testing.T) {
 			system := p.connect(p.admin).Conn()
 			defer system.Close()
 			p.Expect(system.Request("$SYS.REQ.CLAIMS.DELETE", p.operator.Deletion(p.account), wait)).NotTo(gomega.BeNil())
+			// Only a JWT from a later second restores the account.
+			p.Eventually(time.Now).Should(gomega.BeTemporally(">", time.Now().Add(time.Second)))
 		},
 		"expired before a restart": func(p *populated) {
 			expiry := time.Now().Add(5 * time.Second)

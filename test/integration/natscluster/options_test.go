@@ -302,12 +302,12 @@ func TestPodMonitor(t *testing.T) {
 	cluster.Spec.Exporter.PodMonitor = &v1beta1.PodMonitor{Labels: map[string]string{"release": "prometheus"}}
 
 	l.Add(cluster)
-	l.until("demo", "warned", reason(v1beta1.ConditionPodMonitorReady, v1beta1.ReasonPodMonitorUnavailable))
+	l.until("demo", "warned", reason(v1beta1.ConditionMonitoringReady, v1beta1.ReasonPodMonitorUnavailable))
 
 	env.Get(l, "demo-0", &appsv1.StatefulSet{})
 
 	l.installCRDs("testdata/podmonitor-crd.yaml")
-	cluster = l.untilPolled("demo", "monitored", reason(v1beta1.ConditionPodMonitorReady, v1beta1.ReasonPodMonitorApplied))
+	cluster = l.untilPolled("demo", "monitored", reason(v1beta1.ConditionMonitoringReady, v1beta1.ReasonPodMonitorApplied))
 	live := env.Get(l, "demo", render.PodMonitor(cluster))
 	l.Expect(live.GetLabels()).To(gomega.HaveKeyWithValue("release", "prometheus"))
 	l.expectApplied(render.PodMonitor(cluster))

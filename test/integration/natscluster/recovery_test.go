@@ -419,7 +419,7 @@ func TestStreamOfAnUnloadedAccountIsNotOverlooked(t *testing.T) {
 	}
 
 	l.startController(controllerOptions{})
-	l.Eventually(func() string { return l.remedy(autorecovery.GateNodeGone.Name, "kubectl holdfast replace").Loss }).
+	l.Eventually(func() string { return l.remedy(autorecovery.GateNodeExists.Name, "kubectl holdfast replace").Loss }).
 		Should(gomega.MatchRegexp(`^stream \w+/S1$`))
 }
 
@@ -446,7 +446,7 @@ func TestConsentDoesNotCoverALaterStream(t *testing.T) {
 
 	l.startController(controllerOptions{})
 	l.Eventually(l.log.reasons).Should(gomega.ContainElement("RemovalCancelled"))
-	l.Expect(l.remedy(autorecovery.GateNodeGone.Name, "kubectl holdfast replace").Loss).
+	l.Expect(l.remedy(autorecovery.GateNodeExists.Name, "kubectl holdfast replace").Loss).
 		To(gomega.Equal("the position of consumer $G/orders/audit"))
 	l.bringBack("demo-1")
 	l.expectFirstVolumes()
@@ -456,7 +456,7 @@ func TestConsentDoesNotCoverALaterStream(t *testing.T) {
 func (l *localDisks) untilNothingIsOnlyOn(server string) {
 	l.Helper()
 	l.Eventually(func() bool {
-		return l.remedy(autorecovery.GateNodeGone.Name, "kubectl holdfast replace demo/"+server).Discards
+		return l.remedy(autorecovery.GateNodeExists.Name, "kubectl holdfast replace demo/"+server).Discards
 	}).Should(gomega.BeFalse())
 }
 

@@ -127,7 +127,7 @@ func TestWaitingDeletionIsCancelled(t *testing.T) {
 	l.Expect(stream.GetMsg(t.Context(), 1)).NotTo(gomega.BeNil())
 }
 
-// A wrong manifest does not unprotect the servers that it takes back, and a refused cancellation leaves a way out.
+// A wrong manifest does not unprotect the servers that it reclaims, and a refused cancellation leaves a way out.
 func TestStreamsSurviveAWrongManifestAndARefusedCancellation(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)

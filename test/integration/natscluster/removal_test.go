@@ -259,7 +259,7 @@ func TestDeadServerIsReplacedUnderLoad(t *testing.T) {
 	load.During("replacement", func() {
 		p.strand(dead)
 		p.annotate(v1beta1.AnnotationReplaceServer, dead)
-		p.annotate(v1beta1.AnnotationAcceptDataLoss,
+		p.annotate(v1beta1.AnnotationAcceptServerLoss,
 			dead+":"+string(env.Get(p.lab, "data-"+dead+"-0", &corev1.PersistentVolumeClaim{}).UID))
 		p.untilProgress("(Rejoining)")
 

@@ -142,6 +142,68 @@ func TestStaticAuthOnAnExistingCluster(t *testing.T) {
 		Should(gomega.BeEmpty())
 }
 
+// Servers before 2.15.4 accept the wider subscription, and deliver foo.secret.data to it.
+func TestSubscriptionCannotBeWiderThanItsPermission(t *testing.T) {
+	t.Parallel()
+
+	l := start(t)
+	cluster := withJetStream("demo", 1)
+	cluster.Spec.StaticAuth = l.staticAuth(
+		`users: [{name: guest, anonymous: true, permissions: {subscribe: {allow: ["foo.*"]}}}]`)
+	l.Add(cluster)
+	l.untilSteady("demo")
+
+	guest := l.mustLogin(nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
+	received := make(chan *nats.Msg, 4)
+	for _, subject := range []string{"foo.*", "foo.>"} {
+		l.Expect(guest.ChanSubscribe(subject, received)).NotTo(gomega.BeNil())
+	}
+	l.Must(errors.Join(guest.Publish("foo.secret.data", nil), guest.Publish("foo.open", nil), guest.FlushTimeout(wait)))
+
+	if version != realnats.PinnedVersion {
+		l.Expect(received).To(gomega.Receive(gomega.HaveField("Subject", "foo.secret.data")))
+		return
+	}
+	l.Expect(received).To(gomega.Receive(gomega.HaveField("Subject", "foo.open")))
+	l.Expect(received).To(gomega.BeEmpty())
+	l.Expect(guest.LastError()).To(gomega.MatchError(nats.ErrPermissionViolation))
+}
+
+// Servers before 2.15.4 answer the new account with "no responders".
+func TestNewAccountImportsAServiceAfterAReload(t *testing.T) {
+	t.Parallel()
+
+	const provider = `
+accounts:
+  - {name: orders, users: [` + appUser + `], exports: [{type: Service, subject: echo}]}`
+	const importer = `
+  - name: shop
+    users: [{name: shop, passwordSecretRef: {name: logins, key: other}}]
+    imports: [{account: orders, type: Service, subject: echo}]`
+
+	l := start(t)
+	cluster := withJetStream("demo", 1)
+	cluster.Spec.StaticAuth = l.staticAuth(provider)
+	l.Add(loginSecret(), cluster)
+	l.untilSteady("demo")
+
+	from := l.mark()
+	app := l.mustLogin(nats.UserInfo("app", oldPassword))
+	l.Expect(app.Subscribe("echo", func(m *nats.Msg) { _ = m.Respond(m.Data) })).NotTo(gomega.BeNil())
+	l.Must(app.FlushTimeout(wait))
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.StaticAuth = l.staticAuth(provider + importer) })
+	l.untilSteady("demo")
+
+	shop := l.mustLogin(nats.UserInfo("shop", newPassword))
+	reply, err := shop.Request("echo", []byte("42"), wait)
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+	if version != realnats.PinnedVersion {
+		l.Expect(err).To(gomega.MatchError(nats.ErrNoResponders))
+		return
+	}
+	l.Expect(reply, err).To(gomega.HaveField("Data", []byte("42")))
+}
+
 const twoAccounts = `
 systemAccount: SYS
 accounts:

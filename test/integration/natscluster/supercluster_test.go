@@ -77,7 +77,7 @@ func TestLateGatewayFormsNoSecondMetaGroup(t *testing.T) {
 
 	fill(t, l.clientURL(trio...), 3)
 	l.edit(l.cluster("demo"), func(o client.Object) {
-		o.SetAnnotations(map[string]string{v1beta1.AnnotationForceMetaGroupChange: "join:alpha,join:west"})
+		o.SetAnnotations(map[string]string{v1beta1.AnnotationAcceptMetaGroupChange: "join:alpha,join:west"})
 	})
 
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) {

@@ -300,7 +300,7 @@ func TestSuspensionPausesAutomaticRecovery(t *testing.T) {
 	l.untilGate(autorecovery.Operation, autorecovery.GateGracePeriod.Name)
 
 	l.suspendCluster()
-	l.untilGate(autorecovery.Operation, autorecovery.GateNodeGone.Name)
+	l.untilGate(autorecovery.Operation, autorecovery.GateNodeExists.Name)
 	l.expectNoRequest()
 
 	resumed := time.Now().Truncate(time.Second)

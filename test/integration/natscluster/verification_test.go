@@ -158,9 +158,9 @@ func TestThreeCorruptReplicasAreKeptUntilOneIsChosen(t *testing.T) {
 	l.Expect(l.plugin("repair demo-0 --keep demo-1 --yes")).To(gomega.MatchRegexp(`(?s)^exit [^0].*up to 1 message`))
 
 	l.follow("demo-1")
-	_, token, _ := strings.Cut(l.command("ClientsStopped"), v1beta1.AnnotationKeepReplica+"=")
+	_, token, _ := strings.Cut(l.command("ClientsStopped"), v1beta1.AnnotationAcceptRepairStep+"=")
 	l.stopControllers()
-	l.annotate(v1beta1.AnnotationKeepReplica, token)
+	l.annotate(v1beta1.AnnotationAcceptRepairStep, token)
 
 	l.repairThroughCrashes(scrubbing, func(*v1beta1.NatsCluster) {})
 	l.expectMessages("orders", 1300, func(i int) bool { return i == 628 })

@@ -152,7 +152,7 @@ func TestLostServerIsReplacedWithoutAVerification(t *testing.T) {
 	l.strand("demo-2")
 	l.annotate(v1beta1.AnnotationReplaceServer, "demo-2")
 	pvc := env.Get(l, "data-demo-2-0", &corev1.PersistentVolumeClaim{})
-	l.annotate(v1beta1.AnnotationAcceptDataLoss, "demo-2:"+string(pvc.UID))
+	l.annotate(v1beta1.AnnotationAcceptServerLoss, "demo-2:"+string(pvc.UID))
 
 	l.untilProgress("(Rejoining)")
 	l.Expect(l.cluster("demo").Status.Verification.Members).

@@ -70,7 +70,7 @@ func TestBalancerResumesWhenAnEvacuationIsDeleted(t *testing.T) {
 
 	evacuation := f.sample("jetstream-evacuation.yaml")[0] // its target does not exist
 	f.await(evacuation, "Ready=False/MoveRefused")
-	f.AwaitGate(evacuation.GetKind(), evacuation.GetName(), "MoveRefused", "15m0s")
+	f.AwaitGate(evacuation.GetKind(), evacuation.GetName(), "MoveAccepted", "15m0s")
 
 	balancer := f.create("SystemBalancer", "east", onSystem+"interval: 300ms")
 	f.await(balancer, balanced)
@@ -328,7 +328,7 @@ func expectMoveIsCancelled(t *testing.T, loseReply bool) {
 
 	thaw()
 	f.await(system, "Ready=False/MoveRefused")
-	f.AwaitGate(system.GetKind(), system.GetName(), "MoveRefused", "15m0s")
+	f.AwaitGate(system.GetKind(), system.GetName(), "MoveAccepted", "15m0s")
 	f.Eventually(f.located(f.js, "large")).Should(gomega.Equal("east-0 messages=1"))
 	f.Expect(f.sent(moveRequest)).To(gomega.Equal(1))
 }

@@ -26,7 +26,7 @@ func TestDamagedStreamKeepsItsReplicas(t *testing.T) {
 	f, orders := startQuickstart(t)
 	cluster := &clusterv1beta1.NatsCluster{
 		ObjectMeta: metav1.ObjectMeta{Namespace: orders.GetNamespace(), Name: "demo"},
-		Spec:       clusterv1beta1.NatsClusterSpec{Version: "2.15.3", Replicas: 3},
+		Spec:       clusterv1beta1.NatsClusterSpec{Version: "2.15.4", Replicas: 3},
 	}
 	f.Must(f.Client.Create(t.Context(), cluster))
 
@@ -129,7 +129,7 @@ func TestUnnoticedDamageOfALeaderRemovesNoReplica(t *testing.T) {
 	t.Log("A NatsCluster that appears later can still judge the inconclusive read.")
 	cluster := &clusterv1beta1.NatsCluster{
 		ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "east"},
-		Spec:       clusterv1beta1.NatsClusterSpec{Version: "2.15.3", Replicas: 3},
+		Spec:       clusterv1beta1.NatsClusterSpec{Version: "2.15.4", Replicas: 3},
 	}
 	f.Must(f.Client.Create(t.Context(), cluster))
 	cluster.Status.Servers = []clusterv1beta1.ServerStatus{{Name: server.Name, Ready: new(true)}}
@@ -153,7 +153,7 @@ func TestBalancersLeaveADamagedStream(t *testing.T) {
 	f := newSupercluster(t, 4)
 	cluster := &clusterv1beta1.NatsCluster{
 		ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "east"},
-		Spec:       clusterv1beta1.NatsClusterSpec{Version: "2.15.3", Replicas: 4},
+		Spec:       clusterv1beta1.NatsClusterSpec{Version: "2.15.4", Replicas: 4},
 	}
 	f.Must(f.Client.Create(t.Context(), cluster))
 	f.run(f.user, f.intercept)

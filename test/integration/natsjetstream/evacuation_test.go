@@ -57,7 +57,7 @@ func TestTransferAndEvacuationLoseNoMessages(t *testing.T) {
 
 	f.Must(f.audit.DeleteStream(t.Context(), "stuck"))
 	f.await(evacuation, "Ready=False/PinnedObjects")
-	f.AwaitGate(evacuation.GetKind(), evacuation.GetName(), "PinnedObjects", "5m0s")
+	f.AwaitGate(evacuation.GetKind(), evacuation.GetName(), "NoPinnedObjects", "5m0s")
 	f.Expect(f.field(evacuation, "pinned")).To(gomega.ConsistOf(gomega.HaveKeyWithValue("name", "ledger-0")))
 	f.Expect(f.field(evacuation, "stalePlacement")).To(gomega.ConsistOf(gomega.HaveKeyWithValue("name", "stale")))
 	f.Expect(f.stream("ledger-0").Cluster.Name).To(gomega.Equal("east"))

@@ -124,7 +124,7 @@ func TestConnectionLogsInWithClientCertificate(t *testing.T) {
 		fmt.Sprintf("servers: [%q], tls: {ca: {secretKeyRef: {name: login}}}", url))
 	f.await(connection, "Ready=False/ConnectionFailed")
 
-	f.edit(connection, "tls: {clientCertificate: {secretName: login}}", "Ready=True/Connected")
+	f.edit(connection, "tls: {clientCertificate: {secretRef: {name: login}}}", "Ready=True/Connected")
 	f.createSynced("Stream", "s", "")
 
 	// Each new content of the Secret is presented. The edits only state defaults, to skip the wait for the next poll.

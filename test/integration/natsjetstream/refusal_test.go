@@ -14,6 +14,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
 // serveAccounts starts servers with 20Gi of files and 1Gi of memory. The controller's account has the given limits.
@@ -143,10 +144,12 @@ func TestStreamOfAnotherKubernetesClusterIsNotCalledRetained(t *testing.T) {
 	f.Expect(f.conditions(rival)).NotTo(gomega.ContainSubstring("retained"))
 }
 
-// startWorkQueue starts three servers, and a work queue with the consumers eu and us.
+// startWorkQueue starts three servers, and a work queue with the consumers eu and us. The servers are of a version
+// that accepts overlapping filters, so only the controller can refuse them.
 func startWorkQueue(t *testing.T) (f *fixture, eu, us object) {
 	t.Helper()
 	f = newFixture(t, 1)
+	_, f.program = realnats.Oldest()
 	f.serve(3, nil)
 	f.connect()
 	f.run(f.user, f.intercept)

@@ -55,7 +55,7 @@ func newScanned(t *testing.T, sizes ...int) *scanned {
 	f.SetDefaultEventuallyTimeout(wait)
 	f.Add(&clusterv1beta1.NatsCluster{
 		ObjectMeta: metav1.ObjectMeta{Name: "east"},
-		Spec:       clusterv1beta1.NatsClusterSpec{Version: "2.15.3", Replicas: int32(sizes[0])},
+		Spec:       clusterv1beta1.NatsClusterSpec{Version: "2.15.4", Replicas: int32(sizes[0])},
 	})
 	for _, server := range f.servers[:sizes[0]] {
 		f.addSidecar(server)
@@ -164,7 +164,7 @@ func (f *scanned) expectStored(js jetstream.JetStream, name, cluster string, rep
 
 // suggestedOverride returns the submatches of the override in the object's waits, or nil.
 func (f *scanned) suggestedOverride(o object) []string {
-	pattern := regexp.MustCompile(natsv1beta1.AnnotationForceUnverified + `=([\w:.-]+)`)
+	pattern := regexp.MustCompile(natsv1beta1.AnnotationAcceptUnverifiedReplicas + `=([\w:.-]+)`)
 	return pattern.FindStringSubmatch(fmt.Sprint(f.field(o, "waits")))
 }
 
@@ -176,7 +176,7 @@ func (f *scanned) override(o object) {
 		token = f.suggestedOverride(o)
 		return token
 	}).ShouldNot(gomega.BeEmpty())
-	f.patch(o, fmt.Sprintf("metadata: {annotations: {%s: %q}}", natsv1beta1.AnnotationForceUnverified, token[1]))
+	f.patch(o, fmt.Sprintf("metadata: {annotations: {%s: %q}}", natsv1beta1.AnnotationAcceptUnverifiedReplicas, token[1]))
 }
 
 func TestLowerReplicasVerifiesEveryReplicaFirst(t *testing.T) {

@@ -92,7 +92,7 @@ auth: {trustRef: {name: demo}, systemCredentials: {secretKeyRef: {name: cluster-
 
 	connectAs := func(user, url string) {
 		f.Create("NatsConnection", user, `servers: ["`+url+`"]`, "credentials: {secretKeyRef: {name: "+user+"-creds}}",
-			"tls: {ca: {secretKeyRef: {name: server}}, clientCertificate: {secretName: clients}}")
+			"tls: {ca: {secretKeyRef: {name: server}}, clientCertificate: {secretRef: {name: clients}}}")
 	}
 	url := f.relay()
 	connectAs("auth-controller", url)

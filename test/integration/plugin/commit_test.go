@@ -4,6 +4,7 @@ package plugin
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -46,10 +47,25 @@ func TestPlanTakesACommitAsAWhole(t *testing.T) {
 		"Caution", "has no namespace")
 }
 
+func TestPlanCautionsAgainstUntestedVersions(t *testing.T) {
+	f := newFixture(t)
+	f.install("holdfast-nats", "cluster.image.repository=a,auth.image.repository=a,jetstream.image.repository=a")
+	f.install("holdfast-garage", "controller.image.repository=a")
+	sample, err := os.ReadFile("../../../config/samples/garage-quickstart.yaml")
+	f.Must(err)
+
+	plan := func(natsVersion, garageVersion string) string {
+		garage := strings.Replace(string(sample), "\nspec:\n", "\nspec:\n  image: garage:v"+garageVersion+"\n", 1)
+		return "plan -f " + f.file(garage+manifest("NatsCluster", "demo", "replicas: 1, version: "+natsVersion))
+	}
+	f.expect(plan("2.16.0", "2.6.0"), 0, "Caution nats-server 2.16 is newer", "Unverified", "Caution Garage 2.6 is newer")
+	f.Expect(f.expect(plan("2.15.30", "2.5.9"), 0).stdout).NotTo(gomega.ContainSubstring("Caution"))
+}
+
 func TestPlanAcceptsNewClustersWithTheirResources(t *testing.T) {
 	f := newFixture(t)
 	f.install("holdfast-nats", "cluster.image.repository=a,auth.image.repository=a,jetstream.image.repository=a")
-	f.install("holdfast-garage", "operator.image.repository=a")
+	f.install("holdfast-garage", "controller.image.repository=a")
 	f.expect("plan -f ../../../config/samples/garage-quickstart.yaml -f ../../../config/samples/garage-bucket.yaml", 0)
 
 	all := func(namespace string) string {

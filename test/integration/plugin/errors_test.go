@@ -21,7 +21,7 @@ func TestErrorsAreOneLine(t *testing.T) {
 		}
 	}
 
-	valid := manifest("NatsCluster", "demo", "version: 2.15.3, replicas: 3")
+	valid := manifest("NatsCluster", "demo", "version: 2.15.4, replicas: 3")
 	check(map[string]string{
 		"status cephcluster/ceph": "the CRD for CephCluster.ceph.rook.io is not installed",
 		"plan -f " + f.file(strings.Replace(valid, "NatsCluster", "NatsKluster", 1)): "the CRD for NatsKluster",

@@ -44,7 +44,7 @@ func (f *fixture) startGarage(replicas, factor int) string {
 // startGarageOperator is startGarage without applying the manifest.
 func (f *fixture) startGarageOperator(replicas, factor int) string {
 	f.startNodes(kubelet.DefaultGarageFromEnv(f.TB))
-	f.install("holdfast-garage", "operator.image.repository=a,operator.garageImage="+garageImage)
+	f.install("holdfast-garage", "controller.image.repository=a,controller.garageImage="+garageImage)
 	garageenv.Run(f.TB, f.ChartUser("holdfast-garage", ""), garageenv.Operator{
 		Clusters:    &garagecontroller.Reconciler{Clock: fastclock.Clock{}, DefaultImage: garageImage, ScanImage: "a"},
 		DriftPeriod: time.Hour,

@@ -77,7 +77,7 @@ func TestNewGarageClusterKeepsOutOfAnotherInstallation(t *testing.T) {
 	f := newFixture(t)
 	text := f.startGarageOperator(1, 1)
 	f.addRelease("garagechart", "garage", "--set", "deployment.replicaCount=1,image.tag=none")
-	takeover := "kubectl holdfast takeover helm garage -n " + f.Namespace
+	takeover := "kubectl holdfast takeover garage-helm garage -n " + f.Namespace
 	nothing := []string{"GarageNode", "StatefulSet", "Service", "Secret", "ConfigMap"}
 
 	t.Log("The release has the cluster's names")

@@ -126,7 +126,7 @@ func TestPlanAndStatusOfRemovedFieldsAndMirrors(t *testing.T) {
 	f.expect("plan -f "+f.file(stream("s", "")), 0, "Keep", "keeps denyPurge", "Update", "maxAge")
 
 	f.Must(f.Client.Delete(t.Context(), env.Get(f, "s", &natsjetstream.NatsStream{})))
-	f.await("plan -f "+f.file(stream("s", "maxAge: 5s, denyPurge: true")), 0, "is taken back")
+	f.await("plan -f "+f.file(stream("s", "maxAge: 5s, denyPurge: true")), 0, "is reclaimed")
 }
 
 func TestPluginNeverPrintsAPasswordFromAURL(t *testing.T) {

@@ -74,7 +74,7 @@ func (f *fixture) startNATSController(replicas int, more string) string {
 			Exporter: render.ExporterDefaults{Repository: "exporter", Tag: "custom"},
 		}).Setup(mgr, o)
 	})
-	return manifest("NatsCluster", "demo", fmt.Sprintf(`version: 2.15.3, replicas: %d, jetstream: {
+	return manifest("NatsCluster", "demo", fmt.Sprintf(`version: 2.15.4, replicas: %d, jetstream: {
 		volumeClaimTemplate: {spec: {storageClassName: %s, resources: {requests: {storage: 1Gi}}}}}%s`,
 		replicas, f.Namespace, more))
 }
@@ -110,7 +110,7 @@ func TestInspectsAndExportsNATS(t *testing.T) {
 	f.ok(js.CreateObjectStore(ctx, jetstream.ObjectStoreConfig{Bucket: "files"}))
 	f.ok(js.Publish(ctx, "NEW_ORDERS", nil))
 
-	f.await("status", 0, "Healthy 1 of 1 ready", "demo-0 yes 2.15.3 "+f.node(0))
+	f.await("status", 0, "Healthy 1 of 1 ready", "demo-0 yes "+realnats.Version()+" "+f.node(0))
 	f.expect("version", 0, "nats-cluster-controller")
 	f.expect("__complete restart demo d", 0, "demo-0")
 	f.expect("restart demo <<< n", cli.ExitNo, "requests can fail", "not confirmed")

@@ -203,13 +203,13 @@ func TestPlanPredictsGarage(t *testing.T) {
 
 func TestPlanStatesWhatAPowerCutCanLose(t *testing.T) {
 	f := newFixture(t)
-	f.install("holdfast-garage", "operator.image.repository=a")
+	f.install("holdfast-garage", "controller.image.repository=a")
 	f.install("holdfast-nats", "cluster.image.repository=a,auth.image.repository=a,jetstream.image.repository=a")
 
 	for _, c := range []struct{ kind, spec, faster, want string }{
 		{
 			kind: "NatsCluster",
-			spec: `version: 2.15.3, replicas: 3,
+			spec: `version: 2.15.4, replicas: 3,
 			jetstream: {volumeClaimTemplate: {spec: {resources: {requests: {storage: 1Gi}}}}, MORE}`,
 			faster: "syncInterval: 2m",
 			want:   "jetstream.syncInterval",

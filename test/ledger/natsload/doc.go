@@ -46,5 +46,5 @@
 // Each stream alternates between a round of random edits under heavy load and a rest, in which a lasting difference
 // between its replicas would be reported. The seed fixes the choices, but not what the server answers. The log has each
 // edit with its old and new values, and the report counts those that the server accepted. Edits that would trigger a
-// known defect of nats-server are skipped.
+// known defect of the connected server's version are skipped.
 package natsload

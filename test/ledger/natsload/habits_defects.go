@@ -1,6 +1,19 @@
 package natsload
 
-import "github.com/nats-io/nats.go/jetstream"
+import (
+	"fmt"
+	"slices"
+
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// isPatched reports whether a server's version is at least 2.15.4, which has fixed the endless loop and the overlapping
+// filters. It is false for the empty version of a client that is disconnected.
+func isPatched(version string) bool {
+	var major, minor, patch int
+	_, err := fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch)
+	return err == nil && slices.Compare([]int{major, minor, patch}, []int{2, 15, 4}) >= 0
+}
 
 // A defectGuard keeps one stream away from the settings that break nats-server 2.15, so that a run judges the operator.
 // See "Defects of nats-server" in docs/reference/nats-limits.md. The zero value is that of a new stream.
@@ -15,10 +28,10 @@ func (d *defectGuard) record(p profile, c streamConfig) {
 	d.hasRemovedNewest = d.hasRemovedNewest || removesNewest(p, c)
 }
 
-// allows reports whether the stream can change to the settings.
-func (d *defectGuard) allows(p profile, c streamConfig) bool {
+// allows reports whether the stream can change to the settings on a server of that version.
+func (d *defectGuard) allows(p profile, c streamConfig, version string) bool {
 	// The server loops for ever when it enforces a limit per subject with the wrong index.
-	canHang := c.MaxMsgsPerSubject > 0 && (d.hasRemovedNewest || removesNewest(p, c))
+	canHang := !isPatched(version) && c.MaxMsgsPerSubject > 0 && (d.hasRemovedNewest || removesNewest(p, c))
 	// An empty mirror's leader skips to the origin's first message without its followers, which fail at the next gap. Any
 	// mirror is empty at times, and a busy origin that removes messages makes such gaps.
 	canBreakMirror := p.isMirrored && removesOldest(c)
@@ -39,8 +52,8 @@ func removesOldest(c streamConfig) bool {
 	return expires || isLimited || c.Retention != jetstream.LimitsPolicy
 }
 
-// filtersWithin reports whether a work queue's consumer selects nothing but its share of the subjects. Clustered
-// servers accept an update that overlaps with another consumer, and refuse one of the two when they next load them.
+// filtersWithin reports whether a work queue's consumer selects nothing but its share of the subjects. Before 2.15.4,
+// clustered servers accept an update that overlaps with another consumer, and later refuse to load one of the two.
 func filtersWithin(c consumerConfig, share string) bool {
 	return c.FilterSubject == share && len(c.FilterSubjects) == 0
 }

@@ -38,8 +38,13 @@ func TestOnlyEditsThatTriggerADefectAreSkipped(t *testing.T) {
 		var guard defectGuard
 		guard.record(test.profile, test.from)
 
-		if got := guard.allows(test.profile, test.to); got != test.want {
+		if got := guard.allows(test.profile, test.to, "2.15.3"); got != test.want {
 			t.Errorf("%s: allows = %v, want %v", name, got, test.want)
+		}
+
+		want := test.want || !test.profile.isMirrored // only the defect of mirrors remains
+		if got := guard.allows(test.profile, test.to, "2.15.4"); got != want {
+			t.Errorf("%s: on 2.15.4, allows = %v, want %v", name, got, want)
 		}
 	}
 }
@@ -47,7 +52,7 @@ func TestOnlyEditsThatTriggerADefectAreSkipped(t *testing.T) {
 func TestNoStreamBeginsWithADefect(t *testing.T) {
 	for _, p := range profiles("ledger_", true) {
 		var guard defectGuard
-		if !guard.allows(p, p.config) {
+		if !guard.allows(p, p.config, "2.15.3") {
 			t.Errorf("the first settings of %s trigger a defect", p.name)
 		}
 	}

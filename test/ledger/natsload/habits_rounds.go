@@ -232,7 +232,7 @@ func (s *editedStream) updateStream(ctx context.Context, setting string, edit fu
 		before := fieldsOf(config)
 		s.defects.record(s.profile, config)
 		edit(&config)
-		if !s.defects.allows(s.profile, config) {
+		if !s.defects.allows(s.profile, config, s.js.Conn().ConnectedServerVersion()) {
 			return "", nil
 		}
 		if setting == placement && config.Placement != nil && stream.CachedInfo().Cluster != nil {
@@ -279,7 +279,8 @@ func (s *editedStream) changeConsumer(ctx context.Context, name string, choices 
 		edits = append(edits, consumerReplicas)
 	}
 	pick(choices.generator, edits...).apply(&config, choices)
-	if s.config.Retention == jetstream.WorkQueuePolicy && !filtersWithin(config, s.consumerConfig(name).FilterSubject) {
+	canOverlap := s.config.Retention == jetstream.WorkQueuePolicy && !isPatched(s.js.Conn().ConnectedServerVersion())
+	if canOverlap && !filtersWithin(config, s.consumerConfig(name).FilterSubject) {
 		return "", nil
 	}
 	return describe(before, fieldsOf(config)), s.putConsumer(ctx, config)

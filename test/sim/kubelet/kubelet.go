@@ -35,7 +35,7 @@ type Options struct {
 	Namespace string
 	// Resolves lists further namespaces whose Pods and Services appear in DNS. Their names must be distinct.
 	Resolves []string
-	// Servers maps images, such as "nats:2.15.3" or "garage:v2.4.1", to binaries. An image's registry, path and digest
+	// Servers maps images, such as "nats:2.15.4" or "garage:v2.4.1", to binaries. An image's registry, path and digest
 	// are ignored.
 	Servers map[string]string
 	// Job runs in place of every Pod with restartPolicy Never.

@@ -186,7 +186,7 @@ func (f *fixture) expectGracefulRestart(t *testing.T) {
 	f.formed()
 
 	want := []string{
-		"Started 2.15.3 r1", "Ready 2.15.3 r1", "Stopping 2.15.3 r1", "Exited 2.15.3 r1", "Started 2.15.2 r1",
+		"Started 2.15.4 r1", "Ready 2.15.4 r1", "Stopping 2.15.4 r1", "Exited 2.15.4 r1", "Started 2.15.2 r1",
 		"Ready 2.15.2 r1",
 	}
 	if diff := cmp.Diff(want, f.events("demo-2")); diff != "" {
@@ -216,7 +216,7 @@ func (f *fixture) expectRestartInPlace(t *testing.T) {
 		Should(gomega.Equal(int32(1)))
 	f.Eventually(func() bool { return isReady(f.pod("demo-1-0")) }).Should(gomega.BeTrue())
 
-	want := []string{"Started 2.15.3 r1", "Ready 2.15.3 r1", "Exited 2.15.3 r1", "Started 2.15.3 r1", "Ready 2.15.3 r1"}
+	want := []string{"Started 2.15.4 r1", "Ready 2.15.4 r1", "Exited 2.15.4 r1", "Started 2.15.4 r1", "Ready 2.15.4 r1"}
 	if diff := cmp.Diff(want, f.events("demo-1")); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
@@ -233,7 +233,7 @@ func (f *fixture) expectFrozenLeftAlone(t *testing.T) {
 	if err := f.env.Client.Delete(t.Context(), before.DeepCopy()); err != nil {
 		t.Fatal(err)
 	}
-	f.Eventually(func() []string { return f.events("demo-0") }).Should(gomega.ContainElement("Stopping 2.15.3 r1"))
+	f.Eventually(func() []string { return f.events("demo-0") }).Should(gomega.ContainElement("Stopping 2.15.4 r1"))
 	f.Consistently(func() types.UID { return f.pod("demo-0-0").UID }, "2s").Should(gomega.Equal(before.UID))
 
 	thaw()
@@ -257,7 +257,7 @@ func TestHanging(t *testing.T) {
 	p.signal(syscall.SIGSTOP)
 	f.Eventually(func() []string {
 		return f.events("demo-0")
-	}).Should(gomega.ContainElements("NotReady 2.15.3 r1", "Trouble", "Stopping 2.15.3 r1"))
+	}).Should(gomega.ContainElements("NotReady 2.15.4 r1", "Trouble", "Stopping 2.15.4 r1"))
 
 	if err := f.env.Client.Delete(t.Context(), before, client.GracePeriodSeconds(2)); err != nil {
 		t.Fatal(err)
@@ -275,7 +275,7 @@ func TestHanging(t *testing.T) {
 // Deleting the owner during startup removes everything except the PVCs.
 func TestOwnerGone(t *testing.T) {
 	f := start(t)
-	f.Eventually(func() []string { return f.events("demo-0") }).Should(gomega.ContainElement("Started 2.15.3 r1"))
+	f.Eventually(func() []string { return f.events("demo-0") }).Should(gomega.ContainElement("Started 2.15.4 r1"))
 
 	owner := &corev1.ConfigMap{}
 	owner.Namespace = f.ns
@@ -365,6 +365,6 @@ func TestTrouble(t *testing.T) {
 		return ""
 	}).Should(gomega.ContainSubstring(`violates PodSecurity "restricted:latest"`))
 
-	f.retemplate("demo-0", func(template *corev1.PodTemplateSpec) { template.Spec.Containers[0].Image = "nats:2.15.3" })
-	f.Eventually(func() []string { return f.events("demo-0") }).Should(gomega.ContainElement("Started 2.15.3 r1"))
+	f.retemplate("demo-0", func(template *corev1.PodTemplateSpec) { template.Spec.Containers[0].Image = "nats:2.15.4" })
+	f.Eventually(func() []string { return f.events("demo-0") }).Should(gomega.ContainElement("Started 2.15.4 r1"))
 }

@@ -114,7 +114,7 @@ func setSpec(name string) appsv1.StatefulSetSpec {
 					{Name: "run", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 				},
 				Containers: []corev1.Container{{
-					Name: "nats", Image: "nats:2.15.3", Command: []string{"nats-server"},
+					Name: "nats", Image: "nats:2.15.4", Command: []string{"nats-server"},
 					Args: []string{"--config", "/etc/nats-config/nats.conf"},
 					Ports: []corev1.ContainerPort{
 						{Name: "client", ContainerPort: 4222}, {Name: "monitor", ContainerPort: 8222},

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
 // service holds everything that is specific to NATS or Garage.
@@ -78,15 +80,16 @@ const (
 	shortDelayVariable = "HOLDFAST_GARAGE_SHORT_DELAY"
 )
 
-// ServersFromEnv maps images to the nats-server binaries in HOLDFAST_NATS_SERVERS ("2.15.2=/path,2.15.3=/path"). The
-// test fails if there are none.
+// ServersFromEnv maps images to the nats-server binaries in HOLDFAST_NATS_SERVERS ("2.15.2=/path,2.15.4=/path"). The
+// newest also stands in for the image of the samples. The test fails if there are none.
 func ServersFromEnv(tb testing.TB) map[string]string {
 	tb.Helper()
-	servers, _ := fromEnv(natsVariable, "nats:")
+	servers, newest := fromEnv(natsVariable, "nats:")
 	if len(servers) == 0 {
-		tb.Fatal(natsVariable + " is not set: it gives nats-server programs as 2.15.2=/path,2.15.3=/path; run the tests " +
-			"through make, or build them: go -C tools/toolbox run ./cmd/toolbox nats-server/2.15.2 nats-server/2.15.3")
+		tb.Fatal(natsVariable + " is not set: it gives nats-server programs as 2.15.2=/path,2.15.4=/path; run the tests " +
+			"through make, or build them: go -C tools/toolbox run ./cmd/toolbox nats-server/2.15.2 nats-server/2.15.4")
 	}
+	servers["nats:"+realnats.PinnedVersion] = servers[newest]
 	return servers
 }
 

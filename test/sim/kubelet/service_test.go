@@ -107,13 +107,13 @@ func TestServerContainer(t *testing.T) {
 }
 
 func TestProgramsFromEnv(t *testing.T) {
-	t.Setenv(natsVariable, "2.15.2=/a,2.15.3=/b")
+	t.Setenv(natsVariable, "2.15.2=/a,2.15.4=/b")
 	t.Setenv(garageVariable, "2.3.0=/c,2.4.1=/d")
 	t.Setenv(shortDelayVariable, "/e")
 	got := ServersFromEnv(t)
 	maps.Copy(got, GarageFromEnv(t))
 
-	want := map[string]string{"nats:2.15.2": "/a", "nats:2.15.3": "/b", "garage:v2.3.0": "/c", "garage:v2.4.1": "/d"}
+	want := map[string]string{"nats:2.15.2": "/a", "nats:2.15.4": "/b", "garage:v2.3.0": "/c", "garage:v2.4.1": "/d"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("programs (-want +got):\n%s", diff)
 	}

@@ -33,7 +33,7 @@ var plannedEdits = []string{
 	"spec: {resources: {limits: {memory: 8Gi}}}",
 	"spec: {serverTags: {rack: a}}",
 	"spec: {maxPayload: 2Mi}",
-	"spec: {lameDuck: {durationSeconds: 60}}",
+	"spec: {lameDuck: {duration: 60s}}",
 	"spec: {websocket: {}}",
 	"spec: {leafnodes: {}}",
 	"spec: {exporter: {enabled: true, image: {repository: exporter, tag: '1'}}}",

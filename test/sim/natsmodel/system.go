@@ -7,7 +7,7 @@ import (
 	"maps"
 	"reflect"
 
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/sim/fault"

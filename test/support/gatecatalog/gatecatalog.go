@@ -1,6 +1,6 @@
 // Package gatecatalog finds every gate in the source code, for the reference page and the test that covers them.
 //
-// A gate is a literal of type wait.Gate, or the reason in a call of resource.Waiting or resource.Stalled. There is no
+// A gate is a literal of type wait.Gate, or comes from a call of resource.Waiting or resource.Stalled. There is no
 // list to forget: a gate that the scan cannot evaluate, that has no doc comment, or that hides long work, is an error.
 package gatecatalog
 
@@ -144,5 +144,13 @@ func (s *source) problem(function *ast.SelectorExpr) (Entry, error) {
 	if !isConstant {
 		return Entry{}, errors.New("call this with a named constant as the reason, or declare a wait.Gate")
 	}
-	return Entry{Gate: construct(constant.StringVal(reason.Val()), "").Wait.Gate, Meaning: s.docs[reason.Pos()]}, nil
+
+	entry := Entry{Gate: construct(constant.StringVal(reason.Val()), "").Wait.Gate}
+	if entry.Name == entry.Reason {
+		return Entry{}, fmt.Errorf("reason %s has no gate: add it to internal/kit/resource/gates.go", entry.Reason)
+	}
+	if problem := s.docs[reason.Pos()]; problem != "" {
+		entry.Meaning = "Closed if: " + problem
+	}
+	return entry, nil
 }

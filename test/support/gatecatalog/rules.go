@@ -16,14 +16,15 @@ const maxPatience = 2 * time.Hour
 var delegated = slices.Concat(
 	// Another operation of the same resource has a wait of its own.
 	strings.Fields(`AddedDisksMounted CycleSourceDrained CycleTurn DeletedNodeLeftLayout LostRoleRemoved
-		MetadataComplete NewCATrusted NodeIdle NodeReleased NodesAdded NothingElseRuns OldCARetired
-		OtherOperation OtherReplicasCopied PoolDrainStarted PoolLayoutSettled PoolMemberDrained
+		MetadataComplete NewCATrusted NodeIdle NodeReleased NodesAdded OldCARetired
+		NoOtherOperation OtherReplicasCopied PoolDrainStarted PoolLayoutSettled PoolMemberDrained
 		PoolMembersReady PoolReplacementReady PoolRoleFreed RolesKept ScaleDownTurn SiblingDrained
 		SiblingJoined SiblingSynced SiteDrained`),
 	// Another resource has one.
-	strings.Fields(`AwaitingOwners ClusterOperation Queued RetiringKeysInUse StreamOperation VerifyingReplicas`),
+	strings.Fields(`NoClusterOperation NoOtherBackup NoStreamOperation OwnersFinished ReplicasVerified
+		RetiringKeysUnused`),
 	// The user has chosen a state that may last.
-	strings.Fields(`DryRun NotReferenced`),
+	strings.Fields(`DryRunEnded SystemAccountReferenced`),
 )
 
 // checkPatience returns an error for a gate that could stay closed for long without becoming Stalled.

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/test/support/must"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/testca"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
@@ -42,10 +43,10 @@ type Variant struct {
 	pushed []testjwt.Account
 }
 
-const common = `
+var common = `
 reloader: {enabled: false}
 natsBox: {enabled: false}
-container: {image: {tag: 2.15.3}}
+container: {image: {tag: ` + realnats.Version() + `}}
 config:
   cluster: {enabled: true, replicas: 3}
   jetstream: {enabled: true, fileStore: {pvc: {size: 1Gi}}}

@@ -1,6 +1,6 @@
 # The values have the names that the NATS chart uses, so that one command installs either chart.
 container:
-  image: {repository: nats, tag: 2.15.3}
+  image: {repository: nats, tag: 2.15.4}
   env: {}
 tlsCA: {enabled: false, secretName: ""}
 config:

@@ -80,20 +80,22 @@ type AccountStatus struct {
 	// +optional
 	SeedSecrets SeedSecrets `json:"seedSecrets,omitzero"`
 	// jwtHash identifies the current JWT.
+	// This field is internal.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	JWTHash string `json:"jwtHash,omitempty"`
 	// earlierJWTExpiry is when the last earlier JWT expires, if that is after the current one. A server that was away may
 	// have that JWT, so a deletion of the account is repeated until then. The year 9999 means never.
+	// This field is internal.
 	// +optional
 	EarlierJWTExpiry *metav1.Time `json:"earlierJWTExpiry,omitempty"`
 	// distribution reports which servers have the current JWT. It is unset until a server has the account.
 	// +optional
 	Distribution *Distribution `json:"distribution,omitempty"`
-	// holder records that this object has written the account on the servers, or that another one has taken it.
+	// ownership records that this object has written the account on the servers, or that another one has taken it.
 	// +optional
-	Holder Holder `json:"holder,omitzero"`
+	Ownership Ownership `json:"ownership,omitzero"`
 	// revocations lists the revoked user keys. Rotating the signing key clears it. If it is full, the next revocation
 	// replaces it with the key *, which revokes every user JWT issued until then.
 	// +optional
@@ -109,9 +111,9 @@ type AccountStatus struct {
 	DroppedClaims []string `json:"droppedClaims,omitempty"`
 }
 
-// Holder tells an account object from its earlier incarnations and its copies in other Kubernetes clusters.
+// Ownership tells an account object from its earlier incarnations and its copies in other Kubernetes clusters.
 // +kubebuilder:validation:MinProperties=1
-type Holder struct {
+type Ownership struct {
 	// uid is the metadata.uid that the other fields apply to.
 	// +optional
 	// +kubebuilder:validation:MinLength=1

@@ -88,7 +88,7 @@ const (
 	ReasonTakeoverDropsClaims = "TakeoverDropsClaims"
 	// ReasonJetStreamDataRemains means that streams block the deletion of an account or of its JetStream limits.
 	ReasonJetStreamDataRemains = "JetStreamDataRemains"
-	// ReasonObservationFailed means that such a deletion is blocked because the streams cannot be listed.
+	// ReasonObservationFailed means that a deletion is blocked because the account's streams cannot be listed.
 	ReasonObservationFailed = "ObservationFailed"
 	// ReasonRevoking means that the account JWT does not revoke a deleted user yet.
 	ReasonRevoking = "Revoking"

@@ -32,14 +32,16 @@ const (
 	//   - On: NatsOperator, NatsSystemAccount, NatsAccount
 	//   - Value: The identity of the earlier object of the same name
 	AnnotationAcceptKeyLoss = "auth.nats.mikluko.io/accept-key-loss"
-	// AnnotationAcceptHistoryLoss clears the HistoryLost condition.
+	// AnnotationAcceptHistoryLoss accepts that credentials without a record stay valid, which clears the HistoryLost
+	// condition. It can discard revocations that the controller has not yet read from the servers.
 	//   - On: The resource that reports HistoryLost
 	//   - Value: The value in the condition's message
 	AnnotationAcceptHistoryLoss = "auth.nats.mikluko.io/accept-history-loss"
-	// AnnotationForceDelete allows the deletion of an account that may have streams. The streams stay on the servers.
+	// AnnotationAcceptStreamAccessLoss allows the deletion of an account that may have streams. The streams stay on the
+	// servers.
 	//   - On: NatsAccount
 	//   - Value: The NatsAccount's name
-	AnnotationForceDelete = "auth.nats.mikluko.io/force-delete"
+	AnnotationAcceptStreamAccessLoss = "auth.nats.mikluko.io/accept-stream-access-loss"
 	// AnnotationForceUnencryptedCallout allows an auth callout without an xkey, whose requests other clients and the
 	// streams of the account can capture.
 	//   - On: NatsAccount

@@ -16,7 +16,7 @@ import (
 // +kubebuilder:printcolumn:name="Account",type=string,JSONPath=`.spec.accountRef.name`
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
-// +kubebuilder:printcolumn:name="Secret",type=string,JSONPath=`.status.secretName`
+// +kubebuilder:printcolumn:name="Secret",type=string,JSONPath=`.status.secretRef.name`
 // +kubebuilder:printcolumn:name="Expires",type=string,JSONPath=`.status.expiresAt`,priority=1
 // +kubebuilder:printcolumn:name="Public Key",type=string,JSONPath=`.status.publicKey`,priority=1
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
@@ -195,15 +195,14 @@ type NatsUserStatus struct {
 	// issuedJWT is the JWT that the controller last issued for the Secret. It is useless without the seed, and lacks its
 	// signature if it is a bearer token or expires. The controller compares the spec with it, so that editing the Secret
 	// cannot prevent a revocation.
+	// This field is internal.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=786432
 	IssuedJWT string `json:"issuedJWT,omitempty"`
-	// secretName is the Secret that contains the credentials.
+	// secretRef names the Secret that contains the credentials.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=253
-	SecretName string `json:"secretName,omitempty"`
+	SecretRef common.SecretReference `json:"secretRef,omitzero"`
 	// replacedKeys lists the keys of this user whose revocation is in progress.
 	// +optional
 	// +listType=atomic

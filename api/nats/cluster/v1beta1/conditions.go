@@ -25,8 +25,8 @@ const (
 	ConditionGatewaysConnected = "GatewaysConnected"
 	// ConditionLeafnodesConnected reports whether every server is connected to every leaf remote.
 	ConditionLeafnodesConnected = "LeafnodesConnected"
-	// ConditionPodMonitorReady reports whether the requested PodMonitor exists.
-	ConditionPodMonitorReady = "PodMonitorReady"
+	// ConditionMonitoringReady reports whether the requested PodMonitor exists.
+	ConditionMonitoringReady = "MonitoringReady"
 	// ConditionCARotation reports that the servers are moving to a new route or gateway CA. It is absent otherwise.
 	ConditionCARotation = "CARotation"
 	// ConditionSettingsIgnored names the settings that have no effect. It is absent if there are none.
@@ -198,7 +198,7 @@ const (
 	ReasonRemotesDisconnected = "RemotesDisconnected"
 )
 
-// Reasons for the PodMonitorReady condition.
+// Reasons for the MonitoringReady condition.
 const (
 	// ReasonPodMonitorApplied (True) means that the PodMonitor is up to date.
 	ReasonPodMonitorApplied = "PodMonitorApplied"

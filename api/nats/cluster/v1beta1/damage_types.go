@@ -38,7 +38,7 @@ type GroupReference struct {
 type DamagedStream struct {
 	GroupReference `json:",inline"`
 
-	// id identifies this occurrence in the keep-replica annotation.
+	// id identifies this occurrence in the accept-kept-replica annotation.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=16
@@ -134,7 +134,7 @@ type ToleratedDifference struct {
 // MessageLoss records data that no server has any more: damage that ended without a repair, and what existed only on a
 // lost disk.
 type MessageLoss struct {
-	// id identifies the loss in the accept-lost-messages annotation. It changes when a stream is added.
+	// id identifies the loss in the dismiss-lost-messages annotation. It changes when a stream is added.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=16

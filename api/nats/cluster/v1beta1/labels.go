@@ -62,35 +62,41 @@ const (
 	//   - Value: The server's name
 	//   - Cancel: Set it to `cancel`
 	AnnotationRepairServer = "cluster.nats.mikluko.io/repair-server"
-	// AnnotationForceRepair lets a repair rely on the earlier findings, without scanning the replicas again. The
+	// AnnotationAcceptEarlierScans lets a repair rely on the earlier findings, without scanning the replicas again. The
 	// controller never removes it.
 	//   - On: NatsCluster
 	//   - Value: The repair's ID, from status.waits
-	AnnotationForceRepair = "cluster.nats.mikluko.io/force-repair"
-	// AnnotationAcceptLostMessages ends the report of streams, consumers and messages that no server has any more. The
-	// controller never removes it.
+	AnnotationAcceptEarlierScans = "cluster.nats.mikluko.io/accept-earlier-scans"
+	// AnnotationDismissLostMessages ends the report of streams, consumers and messages that no server has any more. New
+	// backups then count as complete again, so older ones can expire. The controller never removes it.
 	//   - On: NatsCluster
 	//   - Value: The ID in status.messageLoss
-	AnnotationAcceptLostMessages = "cluster.nats.mikluko.io/accept-lost-messages"
+	AnnotationDismissLostMessages = "cluster.nats.mikluko.io/dismiss-lost-messages"
 	// AnnotationAcceptDifference ends the suspicion about a stream until its replicas differ by more. The replica with
 	// more messages is then no longer protected. The controller never removes it.
 	//   - On: NatsCluster
 	//   - Value: A comma-separated list of IDs from status.suspectedStreams
 	AnnotationAcceptDifference = "cluster.nats.mikluko.io/accept-difference"
-	// AnnotationKeepReplica chooses a replica for AnnotationRepairServer if each side may have messages that the other
-	// lacks, or if the damage is only suspected. The controller removes both together.
+	// AnnotationAcceptKeptReplica chooses a replica for AnnotationRepairServer if each side may have messages that the
+	// other lacks, or if the damage is only suspected. The controller removes both together.
 	//   - On: NatsCluster
 	//   - Value: A comma-separated list of `ID:SERVER`, with IDs from status.damagedStreams or status.suspectedStreams
 	//   - Cancel: Cancel the repair
-	AnnotationKeepReplica = "cluster.nats.mikluko.io/keep-replica"
-	// AnnotationAcceptDataLoss gives up the data of a server that does not respond, so that its pending replacement or
+	AnnotationAcceptKeptReplica = "cluster.nats.mikluko.io/accept-kept-replica"
+	// AnnotationAcceptRepairStep lets a running repair take a step that it cannot prove safe. The controller removes it
+	// with the next AnnotationRepairServer.
+	//   - On: NatsCluster
+	//   - Value: A comma-separated list, with the repair's ID from status.waits. `ID:rebuilt` deletes the old files,
+	//     `ID:positions` lets consumers skip messages, and `ID:idle` confirms that the clients are stopped
+	AnnotationAcceptRepairStep = "cluster.nats.mikluko.io/accept-repair-step"
+	// AnnotationAcceptServerLoss gives up the data of a server that does not respond, so that its pending replacement or
 	// removal can proceed. If AnnotationReplaceServer is set with it, that request holds only while the server is down.
 	// The controller removes the annotation.
 	//   - On: NatsCluster
 	//   - Value: `SERVER:UID`, with the UID of the server's PVC. Without a PVC, use the server's volumeUID from the
 	//     status, or else the NatsCluster's UID. The plugin and the status append `:SCOPE`, which limits the consent to
 	//     the loss that they have shown
-	AnnotationAcceptDataLoss = "cluster.nats.mikluko.io/accept-data-loss"
+	AnnotationAcceptServerLoss = "cluster.nats.mikluko.io/accept-server-loss"
 	// AnnotationFence is written to a StatefulSet whose restart was cancelled, so that a write still in flight fails
 	// with a conflict.
 	AnnotationFence = "cluster.nats.mikluko.io/fence"
@@ -98,19 +104,19 @@ const (
 	AnnotationRestartPod = "cluster.nats.mikluko.io/restart-pod"
 	// AnnotationForceDelete allows the deletion of a cluster that still has streams.
 	//   - On: NatsCluster
-	//   - Value: Anything but `false`
+	//   - Value: `true`, or the empty value
 	AnnotationForceDelete = "cluster.nats.mikluko.io/force-delete"
 	// AnnotationDeletionPending is the UID of a NatsCluster whose deletion can be cancelled by applying its manifest.
 	AnnotationDeletionPending = "cluster.nats.mikluko.io/deletion-pending"
 	// AnnotationHistory is a copy of a server's safety records as JSON, which outlives the status. It is on the server's
 	// PVC, or on its StatefulSet if it has none.
 	AnnotationHistory = "cluster.nats.mikluko.io/history"
-	// AnnotationForceMetaGroupChange overrides a check that protects the meta group of a supercluster. If two meta
+	// AnnotationAcceptMetaGroupChange overrides a check that protects the meta group of a supercluster. If two meta
 	// groups meet, the streams of one are deleted.
 	//   - On: NatsCluster
 	//   - Value: A comma-separated list of `join:MEMBER`, `join:UID`, `leave:MEMBER` and `start:UID`, from the
 	//     Progressing message
-	AnnotationForceMetaGroupChange = "cluster.nats.mikluko.io/force-meta-group-change"
+	AnnotationAcceptMetaGroupChange = "cluster.nats.mikluko.io/accept-meta-group-change"
 	// AnnotationEncryptionKey is the fingerprint of a Pod's JetStream encryption key. On a PVC, it lists those of the
 	// keys that its data may have. The controller refuses to start a server that lacks one of them.
 	AnnotationEncryptionKey = "cluster.nats.mikluko.io/encryption-key"

@@ -5,6 +5,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 )
 
@@ -42,7 +43,7 @@ type AdvertisedListener struct {
 type CertificateSource struct {
 	// secretRef names a kubernetes.io/tls Secret in the same namespace. For a gateway, it must include ca.crt.
 	// +optional
-	SecretRef SecretReference `json:"secretRef,omitzero"`
+	SecretRef common.SecretReference `json:"secretRef,omitzero"`
 	// certManager requests the certificate from cert-manager.
 	// +optional
 	CertManager *CertManager `json:"certManager,omitempty"`

@@ -20,6 +20,7 @@ type NatsClusterStatus struct {
 	// +optional
 	Waits common.Waits `json:"waits,omitempty"`
 	// recreations counts how often the operator has recreated each object for the present spec.
+	// This field is internal.
 	// +optional
 	Recreations common.Recreations `json:"recreations,omitempty"`
 	// observedGeneration is the metadata.generation that this status describes, or 0 before the first reconcile.
@@ -40,13 +41,16 @@ type NatsClusterStatus struct {
 	// +kubebuilder:validation:Minimum=0
 	ReadyReplicas *int32 `json:"readyReplicas,omitempty"`
 	// neverReady is true until the first server becomes ready. Until then, every field of the spec can be corrected.
+	// This field is internal.
 	// +optional
 	NeverReady *bool `json:"neverReady,omitempty"`
 	// retainedData is true while neverReady is, if a PVC has data from an earlier NatsCluster.
+	// This field is internal.
 	// +optional
 	RetainedData *bool `json:"retainedData,omitempty"`
 	// noQuorumSince is when the responding servers were first seen without a meta leader or, without JetStream, without
 	// routes to a majority. It is absent otherwise.
+	// This field is internal.
 	// +optional
 	NoQuorumSince *metav1.Time `json:"noQuorumSince,omitempty"`
 	// leftoverPVCs lists the PVCs of removed servers that were not deleted, because they lack the server's labels.
@@ -66,15 +70,18 @@ type NatsClusterStatus struct {
 	// +optional
 	Rollout *RolloutStatus `json:"rollout,omitempty"`
 	// removals lists the JetStream servers that are being removed or replaced, and requested replacements.
+	// This field is internal.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=128
 	Removals []RemovalStatus `json:"removals,omitempty"`
 	// removalScans has the verifications that precede removals. It is absent once no removal is left.
+	// This field is internal.
 	// +optional
 	RemovalScans RemovalScans `json:"removalScans,omitzero"`
 	// examination is the running scan of all replicas of damaged or suspected streams.
+	// This field is internal.
 	// +optional
 	Examination Examination `json:"examination,omitzero"`
 	// damagedStreams lists up to 64 streams and other Raft groups with proven damage.
@@ -89,6 +96,7 @@ type NatsClusterStatus struct {
 	SuspectedStreams []DamagedStream `json:"suspectedStreams,omitempty"`
 	// toleratedDifferences lists up to 1,024 streams whose replicas may differ, because their settings or consumers
 	// changed under load, or because the user has accepted that.
+	// This field is internal.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1024
@@ -97,15 +105,18 @@ type NatsClusterStatus struct {
 	// +optional
 	MessageLoss MessageLoss `json:"messageLoss,omitzero"`
 	// repair records the repair in progress. It is absent otherwise.
+	// This field is internal.
 	// +optional
 	Repair *RepairStatus `json:"repair,omitempty"` //nolint:kubeapilinter // nil means that there is no repair
 	// spareServer names a temporary server beyond spec.replicas. It keeps streams fully replicated while other servers
 	// are replaced, and is removed afterwards.
+	// This field is internal.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	SpareServer string `json:"spareServer,omitempty"`
 	// spareZone is the zone for which spareServer is created, with spec.zones.
+	// This field is internal.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
@@ -141,6 +152,7 @@ type NatsClusterStatus struct {
 	// +kubebuilder:validation:MaxItems=64
 	LeafRemotes []LeafRemoteStatus `json:"leafRemotes,omitempty"`
 	// inventory lists the objects of optional features as Kind/name, so that they are cleaned up with the feature.
+	// This field is internal.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=32
@@ -235,6 +247,7 @@ type RolloutStatus struct {
 	// minors lists the minor versions, such as 2.16, that restarted servers may have run during this rollout. Any of
 	// them may have written JetStream data, so spec.version must stay within one minor version of each until the
 	// rollout ends.
+	// This field is internal.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=16
@@ -286,21 +299,22 @@ type RemovalStatus struct {
 	// since is when the phase began.
 	// +required
 	Since metav1.Time `json:"since,omitzero"`
-	// acceptDataLoss is true if the accept-data-loss annotation named the server while it did not respond. If its Pod
+	// acceptServerLoss is true if the accept-server-loss annotation named the server while it did not respond. If its Pod
 	// cannot start, the server is removed without evacuation. The field is cleared when the server returns.
 	// +optional
-	AcceptDataLoss *bool `json:"acceptDataLoss,omitempty"`
-	// onlyIfLost is true if acceptDataLoss came with the request. The request then ends if the server returns before it
+	AcceptServerLoss *bool `json:"acceptServerLoss,omitempty"`
+	// onlyIfLost is true if acceptServerLoss came with the request. The request then ends if the server returns before it
 	// has been removed.
 	// +optional
 	OnlyIfLost *bool `json:"onlyIfLost,omitempty"`
-	// volumeUID identifies the volume whose loss was accepted. acceptDataLoss is cleared if the server gets another PVC.
+	// volumeUID identifies the volume whose loss was accepted. acceptServerLoss is cleared if the server gets another
+	// PVC.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	VolumeUID string `json:"volumeUID,omitempty"`
-	// scope limits acceptDataLoss. It is a digest of the streams and consumers that were given up, or "automatic" for a
-	// request of automatic recovery, which gives up only what the spec allows. acceptDataLoss is cleared if more would
+	// scope limits acceptServerLoss. It is a digest of the streams and consumers that were given up, or "automatic" for a
+	// request of automatic recovery, which gives up only what the spec allows. acceptServerLoss is cleared if more would
 	// be lost. Without a scope, it covers the whole volume.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
@@ -393,22 +407,11 @@ type JetStreamStatus struct {
 	// +optional
 	Limits JetStreamEffectiveLimits `json:"limits,omitzero"`
 	// grownVolumes are the volumes that are larger than the spec requests, for example because of a volume autoscaler.
+	// Each size also determines that server's default maxFileStore.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=320
-	GrownVolumes []GrownVolume `json:"grownVolumes,omitempty"`
-}
-
-// GrownVolume is a volume that is larger than the spec requests.
-type GrownVolume struct {
-	// server is the name of the server that uses it.
-	// +required
-	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=253
-	Server string `json:"server,omitempty"`
-	// size determines the server's default maxFileStore, and the size of its next volume.
-	// +required
-	Size *resource.Quantity `json:"size,omitempty"`
+	GrownVolumes []common.GrownVolume `json:"grownVolumes,omitempty"`
 }
 
 // JetStreamEffectiveLimits are the rendered limits per server.
@@ -444,9 +447,11 @@ type ServerStatus struct {
 	// +required
 	Ready *bool `json:"ready,omitempty"`
 	// joining is true until a new or spare server has become ready and caught up for the first time.
+	// This field is internal.
 	// +optional
 	Joining *bool `json:"joining,omitempty"`
 	// unsettled is true if the finding that makes the Settled condition False concerns this server.
+	// This field is internal.
 	// +optional
 	Unsettled *bool `json:"unsettled,omitempty"`
 	// configRevision is the configuration revision that the server reports.
@@ -461,11 +466,13 @@ type ServerStatus struct {
 	Message string `json:"message,omitempty"`
 	// volumeUID identifies the JetStream storage that the server last ran on. It is the UID of the PVC, or of the Pod
 	// if storage is ephemeral.
+	// This field is internal.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	VolumeUID string `json:"volumeUID,omitempty"`
 	// disk describes the contents of that storage, which can be erased while the PVC stays.
+	// This field is internal.
 	// +optional
 	Disk DiskStatus `json:"disk,omitzero"`
 	// unreplicatedStreams lists up to 50 file streams that exist only on this server, as account/stream.
@@ -485,6 +492,7 @@ type ServerStatus struct {
 	UnreplicatedConsumers []string `json:"unreplicatedConsumers,omitempty"`
 	// inventoryVolumeUID identifies the storage for which those two lists are complete. It is set once the meta leader has
 	// listed the streams of a server that is down, or if the storage is new.
+	// This field is internal.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64

@@ -73,7 +73,7 @@ type NatsClusterSpec struct {
 	// +required
 	// +kubebuilder:validation:MinLength=5
 	// +kubebuilder:validation:MaxLength=64
-	// +kubebuilder:validation:XValidation:rule="self.matches('^(0|[1-9][0-9]{0,8})[.](0|[1-9][0-9]{0,8})[.](0|[1-9][0-9]{0,8})(-(0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)([.](0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*))*)?$') && !self.matches('^([01][.]|2[.]([0-9]|1[0-4])[.]|2[.]15[.]0-)')",message="version must be a semantic version of at least 2.15.0 without build metadata, for example 2.15.3"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^(0|[1-9][0-9]{0,8})[.](0|[1-9][0-9]{0,8})[.](0|[1-9][0-9]{0,8})(-(0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)([.](0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*))*)?$') && !self.matches('^([01][.]|2[.]([0-9]|1[0-4])[.]|2[.]15[.]0-)')",message="version must be a semantic version of at least 2.15.0 without build metadata, for example 2.15.4"
 	Version string `json:"version,omitempty"`
 
 	// image selects the nats-server image. The tag is always spec.version. Changing it restarts the servers one at a
@@ -266,21 +266,19 @@ type Rollout struct {
 
 // LameDuck configures lame duck mode, in which a server transfers its leaders, waits for the grace period, and then
 // disconnects its clients one by one.
-// +kubebuilder:validation:XValidation:rule="!has(self.gracePeriodSeconds) || self.gracePeriodSeconds < (has(self.durationSeconds) ? self.durationSeconds : 120)",message="gracePeriodSeconds must be less than durationSeconds, which defaults to 120"
+// +kubebuilder:validation:XValidation:rule="!has(self.gracePeriod) || duration(self.gracePeriod) < duration(has(self.duration) ? self.duration : '2m')",message="gracePeriod must be less than duration, which defaults to 2m"
 type LameDuck struct {
-	// durationSeconds is the longest time for the grace period and the disconnections together, from 30 to 300. A server
-	// with few clients stops sooner. Defaults to 120. The Pod's terminationGracePeriodSeconds is 180 more, and
-	// podTemplate can lower it to 30 more.
+	// duration is the longest time for the grace period and the disconnections together, from 30s to 5m. A server with
+	// few clients stops sooner. Defaults to 2m. The Pod's termination grace period is 3m longer, and podTemplate can
+	// lower that margin to 30s.
 	// +optional
-	// +kubebuilder:validation:Minimum=30
-	// +kubebuilder:validation:Maximum=300
-	DurationSeconds int32 `json:"durationSeconds,omitempty"`
-	// gracePeriodSeconds is the time between notifying the clients and disconnecting the first one. It must be at least
-	// 1 and less than durationSeconds. Defaults to 10.
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('30s') && duration(self) <= duration('5m')",message="must be from 30s to 5m"
+	Duration common.WholeDuration `json:"duration,omitempty"`
+	// gracePeriod is the time between notifying the clients and disconnecting the first one. It must be at least 1s and
+	// less than duration. Defaults to 10s.
 	// +optional
-	// +kubebuilder:validation:Minimum=1
-	// +kubebuilder:validation:Maximum=299
-	GracePeriodSeconds int32 `json:"gracePeriodSeconds,omitempty"`
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s')",message="must be at least 1s"
+	GracePeriod common.WholeDuration `json:"gracePeriod,omitempty"`
 }
 
 // Auth configures the trusted NATS operator and the controller's credentials.
@@ -510,7 +508,7 @@ type ListenerTLS struct {
 	// secretRef names a kubernetes.io/tls Secret in the same namespace, with tls.crt, tls.key and optionally ca.crt. No
 	// server is created or restarted while the Secret is missing. Changing it restarts the servers one at a time.
 	// +optional
-	SecretRef SecretReference `json:"secretRef,omitzero"`
+	SecretRef common.SecretReference `json:"secretRef,omitzero"`
 	// certManager requests the certificate from cert-manager instead.
 	// +optional
 	CertManager *CertManager `json:"certManager,omitempty"`
@@ -523,15 +521,6 @@ type ListenerTLS struct {
 	// NAME-controller-tls. Each NatsConnection needs tls.clientCertificate.
 	// +optional
 	ClientAuth ClientAuth `json:"clientAuth,omitzero"`
-}
-
-// SecretReference names a Secret in the same namespace.
-type SecretReference struct {
-	// name is the Secret's name.
-	// +required
-	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=253
-	Name string `json:"name,omitempty"`
 }
 
 // Routes configures the connections between servers.
@@ -553,7 +542,7 @@ type RoutesTLS struct {
 	// secretRef names a kubernetes.io/tls Secret with ca.crt in the same namespace. By default, the controller issues a
 	// certificate for one year and renews it with the same CA key when a third of its lifetime remains.
 	// +optional
-	SecretRef SecretReference `json:"secretRef,omitzero"`
+	SecretRef common.SecretReference `json:"secretRef,omitzero"`
 	// certManager requests the certificate from cert-manager instead.
 	// +optional
 	CertManager *CertManager `json:"certManager,omitempty"`

@@ -3,6 +3,7 @@ package v1beta1
 import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 )
 
@@ -64,11 +65,11 @@ type StaticAuthCallout struct {
 	// +kubebuilder:validation:MinLength=56
 	// +kubebuilder:validation:MaxLength=56
 	XKey string `json:"xkey,omitempty"`
-	// timeoutSeconds limits each login, including the service's response. Defaults to nats-server's 2, or 3 with TLS.
+	// timeout limits each login, including the service's response. It is from 1s to 5m, and defaults to nats-server's
+	// 2s, or 3s with TLS.
 	// +optional
-	// +kubebuilder:validation:Minimum=1
-	// +kubebuilder:validation:Maximum=300
-	TimeoutSeconds int32 `json:"timeoutSeconds,omitempty"`
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s') && duration(self) <= duration('5m')",message="must be from 1s to 5m"
+	Timeout common.WholeDuration `json:"timeout,omitempty"`
 }
 
 // AccountName is the name of a static account.

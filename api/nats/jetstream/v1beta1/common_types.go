@@ -63,7 +63,7 @@ type Lifecycle struct {
 	Name string `json:"name,omitempty"`
 	// adoptionPolicy selects how an existing object is handled. Never leaves it untouched. Adopt requires it, and changes
 	// nothing: it blocks if a declared field differs. AdoptOrCreate applies harmless differences, such as a higher limit,
-	// and blocks on all others. Both fill in omitted fields from the server. Under every policy, a resource takes back
+	// and blocks on all others. Both fill in omitted fields from the server. Under every policy, a resource reclaims
 	// the object of an earlier resource with its kind, namespace and name. Defaults to Never.
 	// +optional
 	// +kubebuilder:default=Never

@@ -75,7 +75,7 @@ const (
 	ReasonWouldDiscard = "WouldDiscard"
 	// ReasonReleased means that the server object was handed back to its application. See AnnotationReleased.
 	ReasonReleased = "Released"
-	// ReasonDisplaced means that a copy of the resource in another Kubernetes cluster has taken the object.
+	// ReasonDisplaced means that a copy of the resource in another Kubernetes cluster now owns the object.
 	ReasonDisplaced = "Displaced"
 	// ReasonConflict means that the configuration conflicts with another stream or consumer.
 	ReasonConflict = "Conflict"

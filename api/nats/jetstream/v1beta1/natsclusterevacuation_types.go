@@ -101,6 +101,7 @@ type NatsClusterEvacuationStatus struct {
 	// +kubebuilder:validation:Minimum=0
 	Remaining *int32 `json:"remaining,omitempty"`
 	// requested lists the moves in progress. Deleting the evacuation cancels them.
+	// This field is internal.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=4
@@ -123,6 +124,7 @@ type NatsClusterEvacuationStatus struct {
 	StalePlacement []AccountStream `json:"stalePlacement,omitempty"`
 	// sourceServerIDs identifies the server processes of the source. Balancers use it to distinguish the source from
 	// unrelated NATS clusters that have the same name.
+	// This field is internal.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1024

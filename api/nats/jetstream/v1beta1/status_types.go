@@ -31,6 +31,7 @@ type ResourceStatus struct {
 	Name string `json:"name,omitempty"`
 	// lastBlockedGeneration is the last generation that reported WouldDiscard. A consent that must come with an edit
 	// no longer applies to it.
+	// This field is internal.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	LastBlockedGeneration int64 `json:"lastBlockedGeneration,omitempty"`
@@ -44,6 +45,7 @@ type ResourceStatus struct {
 	// +optional
 	Ownership Ownership `json:"ownership,omitzero"`
 	// applied describes the result of the last successful sync. It distinguishes an edit of a limit from drift.
+	// This field is internal.
 	// +optional
 	Applied AppliedSpec `json:"applied,omitzero"`
 	// server is the last observed state of the server object. Counters are updated at most once per resync period.
@@ -158,17 +160,21 @@ type ServerStatus struct {
 	// +optional
 	Bytes *resource.Quantity `json:"bytes,omitempty"`
 	// hadMessages is true if the stream has ever stored a message. Such a stream is recreated only on request.
+	// This field is internal.
 	// +optional
 	HadMessages *bool `json:"hadMessages,omitempty"`
 	// checkpoint is the highest sequence number that was recorded. A purge keeps sequence numbers, so a stream that
 	// uses them again has lost its messages.
+	// This field is internal.
 	// +optional
 	Checkpoint Checkpoint `json:"checkpoint,omitzero"`
 	// emptied is true from when the stream is found to have started over until it is restored or the loss is accepted.
+	// This field is internal.
 	// +optional
 	Emptied *bool `json:"emptied,omitempty"`
 	// immutableFields names the immutable spec fields whose value on the server is not the default. Admission uses it
 	// to validate a field that is added to the spec.
+	// This field is internal.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=16

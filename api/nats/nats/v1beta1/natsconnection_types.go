@@ -151,11 +151,9 @@ type ConnectionTLS struct {
 
 // ClientCertificate selects a PEM certificate chain and its private key.
 type ClientCertificate struct {
-	// secretName is the name of a Secret in the same namespace.
+	// secretRef names a Secret in the same namespace.
 	// +required
-	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=253
-	SecretName string `json:"secretName,omitempty"`
+	SecretRef common.SecretReference `json:"secretRef,omitzero"`
 	// certificateKey is the key in the Secret that contains the certificate. Defaults to tls.crt.
 	// +optional
 	// +kubebuilder:validation:MinLength=1

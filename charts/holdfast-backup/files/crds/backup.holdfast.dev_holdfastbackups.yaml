@@ -237,8 +237,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               credentials:
-                description: credentials lists the credentials that the current Job
-                  has, and those that are not yet revoked.
+                description: |-
+                  credentials lists the credentials that the current Job has, and those that are not yet revoked.
+                  This field is internal.
                 items:
                   description: Credential is the access of one Job to one source.
                   properties:
@@ -303,15 +304,21 @@ spec:
                     description: encryption encrypts the backups with rclone's crypt
                       format. To change the password, also change the prefix.
                     properties:
-                      secretName:
-                        description: secretName names a Secret in this namespace with
+                      secretRef:
+                        description: secretRef names a Secret in this namespace with
                           the key password.
-                        maxLength: 253
-                        minLength: 1
-                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
-                        type: string
+                        properties:
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - name
+                        type: object
                     required:
-                    - secretName
+                    - secretRef
                     type: object
                   persistentVolumeClaim:
                     description: persistentVolumeClaim stores the backups on an existing
@@ -342,22 +349,34 @@ spec:
                         minLength: 1
                         pattern: ^[0-9A-Za-z][-_.0-9A-Za-z]*$
                         type: string
-                      caSecretName:
+                      caSecretRef:
                         description: |-
-                          caSecretName names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
+                          caSecretRef names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
                           public root certificates.
-                        maxLength: 253
-                        minLength: 1
-                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
-                        type: string
-                      credentialsSecretName:
+                        properties:
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      credentialsSecretRef:
                         description: |-
-                          credentialsSecretName names a Secret in this namespace with the keys access-key-id and secret-access-key, or
+                          credentialsSecretRef names a Secret in this namespace with the keys access-key-id and secret-access-key, or
                           AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the Jobs use the AWS role of spec.job.serviceAccountName.
-                        maxLength: 253
-                        minLength: 1
-                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
-                        type: string
+                        properties:
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - name
+                        type: object
                       endpoint:
                         description: endpoint is the URL of the S3 API, such as https://s3.eu-west-1.amazonaws.com.
                         maxLength: 1024
@@ -467,6 +486,12 @@ spec:
                       description: lacksConsumers is true if a stream was copied without
                         some of its consumers.
                       type: boolean
+                    lossToken:
+                      description: lossToken gives up the copy if it is in the schedule's
+                        annotation backup.holdfast.dev/accept-copy-loss.
+                      maxLength: 32
+                      minLength: 1
+                      type: string
                     name:
                       description: name is its name.
                       maxLength: 255
@@ -487,12 +512,6 @@ spec:
                       - LastComplete
                       - Locked
                       type: string
-                    releaseToken:
-                      description: releaseToken gives up the copy if it is in the
-                        schedule's annotation backup.holdfast.dev/accept-copy-loss.
-                      maxLength: 32
-                      minLength: 1
-                      type: string
                     run:
                       description: run is the run that has this copy of it.
                       maxLength: 64
@@ -512,12 +531,6 @@ spec:
                 maxItems: 256
                 type: array
                 x-kubernetes-list-type: atomic
-              heldBy:
-                description: heldBy is the Kubernetes cluster that had written the
-                  newest run when the operation began.
-                maxLength: 8
-                minLength: 1
-                type: string
               items:
                 description: items lists up to 256 of them.
                 items:
@@ -595,7 +608,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               job:
-                description: job describes the current Job.
+                description: |-
+                  job describes the current Job.
+                  This field is internal.
                 properties:
                   interruptions:
                     description: interruptions counts the Jobs of this phase that
@@ -713,6 +728,12 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              ownerCluster:
+                description: ownerCluster is the Kubernetes cluster that had written
+                  the newest run when the operation began.
+                maxLength: 8
+                minLength: 1
+                type: string
               path:
                 description: path is the schedule's folder below the destination's
                   prefix.

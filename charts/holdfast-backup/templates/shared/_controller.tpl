@@ -3,7 +3,8 @@ Templates shared by all charts. Edit them in charts/shared; `make generate` copi
 
 Each template takes a dict that describes one controller:
   root      the chart's root scope ($)
-  values    the controller's section of the values
+  key       the key of the controller's section of the values, for messages
+  values    that section
   program   the name of the binary
   suffix    appended to holdfast.prefix to form object names
   lease     appended to the release name to form the Lease name
@@ -79,7 +80,7 @@ labels: {{- include "holdfast.labels" . | nindent 2 }}
 
 {{- define "holdfast.image" -}}
 {{- with .values.image -}}
-{{- $hint := "image.repository is required, because none is published. Run make deploy, or see docs/install.md." -}}
+{{- $hint := printf "%s.image.repository is required, because none is published. Run make deploy, or see docs/install.md." $.key -}}
 {{- $repository := required $hint .repository -}}
 {{- $registry := dig "registry" "" ($.root.Values.podDefaults | default dict) -}}
 {{- if and $registry (not (regexMatch "^([^/]*[.:][^/]*|localhost)/" $repository)) -}}

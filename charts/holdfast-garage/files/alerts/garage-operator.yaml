@@ -39,7 +39,7 @@
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} cannot reach another site or its storage cluster.
 - alert: GarageDiskAlmostFull
   expr: |
-    max by (kind, namespace, name) (garage_operator_condition{type="DiskPressure", status="True"})
+    max by (kind, namespace, name) (garage_operator_condition{type="StoragePressure", status="True"})
   for: 15m
   labels: {severity: warning}
   annotations:

@@ -76,8 +76,8 @@ spec:
                 description: |-
                   bucketId adopts an existing bucket instead of creating one. Outside the GarageCluster's namespace, a
                   GarageReferenceGrant must name this ID. It can change only to status.bucketId. An adoption is blocked if the spec
-                  would overwrite the bucket's settings or expire its objects. A GarageBucket that is created again takes back its
-                  own bucket without this field or a grant. If this bucket is lost, it takes back a restored copy with a new ID.
+                  would overwrite the bucket's settings or expire its objects. A GarageBucket that is created again reclaims its
+                  own bucket without this field or a grant. If this bucket is lost, it reclaims a restored copy with a new ID.
                 maxLength: 64
                 minLength: 64
                 pattern: ^[0-9a-f]{64}$
@@ -557,8 +557,9 @@ spec:
             properties:
               blockedSettings:
                 description: |-
-                  blockedSettings lists the settings that would have discarded something when the GarageBucket took its bucket back,
+                  blockedSettings lists the settings that would have discarded something when the GarageBucket reclaimed its bucket,
                   each with a digest of its value in the spec. The operator applies such a setting only after it is edited.
+                  This field is internal.
                 items:
                   maxLength: 32
                   minLength: 1
@@ -627,13 +628,6 @@ spec:
               globalAlias:
                 description: globalAlias is the bucket's current name.
                 maxLength: 63
-                minLength: 1
-                type: string
-              holder:
-                description: |-
-                  holder is the start of the UID of the GarageBucket that this status describes. A status that was restored from a
-                  backup has another, and is rebuilt from Garage.
-                maxLength: 8
                 minLength: 1
                 type: string
               incompleteUploadBytes:
@@ -716,8 +710,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               managedGlobalAliases:
-                description: managedGlobalAliases lists the aliases that the operator
-                  removes when they leave the spec.
+                description: |-
+                  managedGlobalAliases lists the aliases that the operator removes when they leave the spec.
+                  This field is internal.
                 items:
                   maxLength: 63
                   minLength: 1
@@ -726,8 +721,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               managedSettings:
-                description: managedSettings lists which of quotas, website, cors
-                  and lifecycle the operator clears when they leave the spec.
+                description: |-
+                  managedSettings lists which of quotas, website, cors and lifecycle the operator clears when they leave the spec.
+                  This field is internal.
                 items:
                   maxLength: 16
                   minLength: 1
@@ -741,6 +737,13 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              ownerUid:
+                description: |-
+                  ownerUid is the start of the UID of the GarageBucket that this status describes. A status that was restored from a
+                  backup has another, and is rebuilt from Garage.
+                maxLength: 8
+                minLength: 1
+                type: string
               phase:
                 description: phase summarizes the Ready condition.
                 enum:

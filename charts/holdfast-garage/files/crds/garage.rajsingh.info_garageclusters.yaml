@@ -5998,6 +5998,7 @@ spec:
                 description: |-
                   credentialSnapshots lists the Secrets that contain copies of the tokens that nodes were started with. The
                   operator deletes a Secret once it is no longer referenced.
+                  This field is internal.
                 items:
                   maxLength: 253
                   minLength: 1
@@ -6041,8 +6042,9 @@ spec:
                     type: string
                 type: object
               factorMigration:
-                description: factorMigration records the latest change of the replication
-                  factor.
+                description: |-
+                  factorMigration records the latest change of the replication factor.
+                  This field is internal.
                 properties:
                   completedAt:
                     description: completedAt is when the migration completed or was
@@ -6127,6 +6129,48 @@ spec:
                 maximum: 2147483647
                 minimum: 0
                 type: integer
+              grownVolumes:
+                description: |-
+                  grownVolumes are the lost volumes that were larger than the spec requests, until their replacements are in use.
+                  This field is internal.
+                items:
+                  description: GrownVolume is a volume that is larger than the spec
+                    requests.
+                  properties:
+                    member:
+                      description: member is the server or node that uses it.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    requested:
+                      anyOf:
+                      - type: integer
+                      - type: string
+                      description: requested, if set, limits the record to a spec
+                        that requests this size.
+                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                      x-kubernetes-int-or-string: true
+                      maxLength: 64
+                    size:
+                      anyOf:
+                      - type: integer
+                      - type: string
+                      description: size is the size that its replacement gets.
+                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                      x-kubernetes-int-or-string: true
+                      maxLength: 64
+                    volume:
+                      description: volume is its name, if the member can have several.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - member
+                  - size
+                  type: object
+                maxItems: 320
+                type: array
+                x-kubernetes-list-type: atomic
               health:
                 description: health is the cluster health that Garage reports.
                 properties:
@@ -6253,6 +6297,7 @@ spec:
                 description: |-
                   layoutChange records the operator's most recent layout change. It is written before the change is staged, so that
                   the operator can recognize its own staged changes after a restart.
+                  This field is internal.
                 properties:
                   hash:
                     description: hash is a hash of the staged changes.
@@ -6350,6 +6395,7 @@ spec:
                 description: |-
                   lostNodes lists the nodes that were declared permanently lost, oldest first. An entry remains after the recovery,
                   so that the node cannot rejoin.
+                  This field is internal.
                 items:
                   description: LostNode records a node that was declared permanently
                     lost.
@@ -6436,6 +6482,7 @@ spec:
                 description: |-
                   podDefaults are the chart's default resources and IDs at the time the first node started, and are also recorded
                   with the disks.
+                  This field is internal.
                 properties:
                   assignedUIDs:
                     description: assignedUIDs is true if the Pods name no user or
@@ -6472,8 +6519,9 @@ spec:
                 type: object
               poolActivationUid:
                 description: |-
-                  poolActivationUid is the UID of an earlier GarageCluster whose running node-local pools this one took back. The
+                  poolActivationUid is the UID of an earlier GarageCluster whose running node-local pools this one reclaimed. The
                   activation labels on Kubernetes Nodes are derived from it.
+                  This field is internal.
                 maxLength: 63
                 minLength: 1
                 type: string
@@ -6519,6 +6567,7 @@ spec:
                 description: |-
                   readyMembership is the storage.replicas and the pool selectors with which the cluster was last Ready. An edit
                   that returns to them is admitted even if the cluster is unhealthy.
+                  This field is internal.
                 properties:
                   nodeLocalPools:
                     description: nodeLocalPools are the pools and their selectors.
@@ -6584,8 +6633,9 @@ spec:
                 minimum: 0
                 type: integer
               rebuild:
-                description: rebuild is set while the replicas of a lost node or data
-                  volume are being restored.
+                description: |-
+                  rebuild is set while the replicas of a lost node or data volume are being restored.
+                  This field is internal.
                 properties:
                   check:
                     description: check is the progress of the repairs.
@@ -6628,8 +6678,9 @@ spec:
                 - check
                 type: object
               recreations:
-                description: recreations counts how often the operator has recreated
-                  each object for the present spec.
+                description: |-
+                  recreations counts how often the operator has recreated each object for the present spec.
+                  This field is internal.
                 items:
                   description: A Recreation counts the deletions of one object. The
                     operator stops before the third.
@@ -6719,7 +6770,9 @@ spec:
                 minimum: 0
                 type: integer
               replication:
-                description: replication records the last check of the replicas.
+                description: |-
+                  replication records the last check of the replicas.
+                  This field is internal.
                 minProperties: 1
                 properties:
                   check:
@@ -6787,12 +6840,14 @@ spec:
                 minLength: 1
                 type: string
               singleReplicaWrites:
-                description: singleReplicaWrites is true from when the consistency
-                  mode is dangerous until every node runs another mode.
+                description: |-
+                  singleReplicaWrites is true from when the consistency mode is dangerous until every node runs another mode.
+                  This field is internal.
                 type: boolean
               siteRetirement:
-                description: siteRetirement records the drain of all nodes of a federated
-                  site. It is cleared if the retirement is cancelled.
+                description: |-
+                  siteRetirement records the drain of all nodes of a federated site. It is cleared if the retirement is cancelled.
+                  This field is internal.
                 properties:
                   completedAt:
                     description: completedAt is when the site had no data and no role
@@ -6840,6 +6895,7 @@ spec:
                 description: |-
                   storageDrain records the drain in progress. It is written before the drain starts, and cleared when the node is
                   deleted or its role is restored.
+                  This field is internal.
                 properties:
                   blocks:
                     description: blocks is the number of block files on the node's
@@ -7385,8 +7441,9 @@ spec:
                 minimum: 0
                 type: integer
               storageRollout:
-                description: storageRollout records the Pod replacement in progress.
-                  It is written before the replacement starts.
+                description: |-
+                  storageRollout records the Pod replacement in progress. It is written before the replacement starts.
+                  This field is internal.
                 properties:
                   desiredConfigHash:
                     description: desiredConfigHash is the hash of the new Pod's garage.toml.

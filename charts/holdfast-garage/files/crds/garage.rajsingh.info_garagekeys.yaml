@@ -264,14 +264,17 @@ spec:
               rotation:
                 description: rotation replaces generated credentials on request.
                 properties:
-                  overlapSeconds:
+                  overlap:
                     description: |-
-                      overlapSeconds is how long the previous credentials stay valid after the Secret is updated. Defaults to 3600. A
-                      running overlap can be shortened, but not extended. With 0, they stop working before the Secret is updated.
-                    format: int32
-                    maximum: 2147483647
-                    minimum: 0
-                    type: integer
+                      overlap is how long the previous credentials stay valid after the Secret is updated. Defaults to 1h. A running
+                      overlap can be shortened, but not extended. With 0s, they stop working before the Secret is updated.
+                    maxLength: 32
+                    minLength: 1
+                    pattern: ^(0|([0-9]{1,6}h)?([0-9]{1,7}m)?([0-9]{1,9}s)?)$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: the largest unit is h, such as 168h for 7d
+                      rule: '!self.endsWith(''d'') && !self.endsWith(''w'')'
                   revision:
                     description: revision is any text, such as a date. Setting a new
                       value rotates the key.
@@ -528,24 +531,20 @@ spec:
                 maxItems: 0
                 minItems: 1
                 type: string
-              holder:
-                description: |-
-                  holder is the start of the UID of the GarageKey that this status describes. A status that was restored from a
-                  backup has another, and is rebuilt from Garage.
-                maxLength: 8
-                minLength: 1
-                type: string
               managedCreateBucket:
-                description: managedCreateBucket reports whether the operator revokes
-                  createBucket when it is no longer declared.
+                description: |-
+                  managedCreateBucket reports whether the operator revokes createBucket when it is no longer declared.
+                  This field is internal.
                 type: boolean
               managedExpiry:
-                description: managedExpiry reports whether the operator removes the
-                  key's expiry when expiresAt leaves the spec.
+                description: |-
+                  managedExpiry reports whether the operator removes the key's expiry when expiresAt leaves the spec.
+                  This field is internal.
                 type: boolean
               managedGrants:
-                description: managedGrants lists the permissions and local aliases
-                  that the operator revokes when they are no longer declared.
+                description: |-
+                  managedGrants lists the permissions and local aliases that the operator revokes when they are no longer declared.
+                  This field is internal.
                 items:
                   description: BucketAccess is a key's access to one bucket.
                   properties:
@@ -591,6 +590,13 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              ownerUid:
+                description: |-
+                  ownerUid is the start of the UID of the GarageKey that this status describes. A status that was restored from a
+                  backup has another, and is rebuilt from Garage.
+                maxLength: 8
+                minLength: 1
+                type: string
               permissions:
                 description: permissions are the cluster-wide permissions that Garage
                   reports.
@@ -630,8 +636,9 @@ spec:
                 - accessKeyId
                 type: object
               reclaimedAt:
-                description: reclaimedAt is when the GarageKey took back an existing
-                  key.
+                description: |-
+                  reclaimedAt is when the GarageKey reclaimed an existing key.
+                  This field is internal.
                 format: date-time
                 pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 maxItems: 0
@@ -663,8 +670,9 @@ spec:
                 - name
                 type: object
               sharedBucketIds:
-                description: sharedBucketIds lists the buckets in a tenant's managedGrants
-                  that are not its own. They are revoked first.
+                description: |-
+                  sharedBucketIds lists the buckets in a tenant's managedGrants that are not its own. They are revoked first.
+                  This field is internal.
                 items:
                   maxLength: 64
                   minLength: 64

@@ -2132,8 +2132,9 @@ spec:
                 - usedPercent
                 type: object
               drainProof:
-                description: drainProof is set once a drain has verified that the
-                  node's data is on the remaining nodes.
+                description: |-
+                  drainProof is set once a drain has verified that the node's data is on the remaining nodes.
+                  This field is internal.
                 properties:
                   completedAt:
                     description: completedAt is when the final check passed.
@@ -2183,6 +2184,7 @@ spec:
                 description: |-
                   everInLayout is set just before the node gets its first layout role and is never cleared. A node that never had a
                   role stores no unique data.
+                  This field is internal.
                 type: boolean
               hostname:
                 description: hostname is the host name that the node reports.
@@ -2194,8 +2196,9 @@ spec:
                   layout.
                 type: boolean
               joining:
-                description: joining is true until a new node has had its first layout
-                  role, and absent afterwards.
+                description: |-
+                  joining is true until a new node has had its first layout role, and absent afterwards.
+                  This field is internal.
                 type: boolean
               lastSnapshotAt:
                 description: lastSnapshotAt is when the newest complete metadata snapshot
@@ -2212,8 +2215,9 @@ spec:
                 minimum: 0
                 type: integer
               managedPVCs:
-                description: managedPVCs lists the PVCs that the operator manages
-                  for this node. It excludes PVCs named by existingClaim.
+                description: |-
+                  managedPVCs lists the PVCs that the operator manages for this node. It excludes PVCs named by existingClaim.
+                  This field is internal.
                 items:
                   description: ManagedPVC identifies a PVC that belongs to a node.
                   properties:
@@ -2273,6 +2277,7 @@ spec:
                 description: |-
                   newestVersion is the highest Garage version that the node has run, such as 2.4.1. The operator blocks a downgrade
                   to an earlier minor version.
+                  This field is internal.
                 maxLength: 128
                 minLength: 1
                 type: string
@@ -2307,6 +2312,7 @@ spec:
                 description: |-
                   pendingDataPaths lists the added data paths that the node does not use yet. Their size and existingClaim can still
                   be corrected.
+                  This field is internal.
                 items:
                   maxLength: 255
                   type: string
@@ -2328,8 +2334,9 @@ spec:
                 - Unknown
                 type: string
               repair:
-                description: repair is set while the node's metadata database is being
-                  repaired.
+                description: |-
+                  repair is set while the node's metadata database is being repaired.
+                  This field is internal.
                 properties:
                   id:
                     description: id identifies the repair. It is the time at which
@@ -2356,8 +2363,9 @@ spec:
                 - step
                 type: object
               replication:
-                description: replication says whether a storage node has its metadata
-                  and blocks. It is unset for an external node.
+                description: |-
+                  replication says whether a storage node has its metadata and blocks. It is unset for an external node.
+                  This field is internal.
                 properties:
                   backlog:
                     description: |-
@@ -2438,6 +2446,7 @@ spec:
                 description: |-
                   roleVersion is the layout version that assigned, or is about to assign, the node's role. If the node has no role
                   in this version or a later one, the role has been removed.
+                  This field is internal.
                 format: int64
                 minimum: 1
                 type: integer
@@ -2490,6 +2499,7 @@ spec:
                 description: |-
                   teardownSince is when the operator observed the deletion of the GarageCluster. While it is set, the GarageNode
                   can be deleted without a drain. It is cleared if the node runs again.
+                  This field is internal.
                 format: date-time
                 pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 maxItems: 0

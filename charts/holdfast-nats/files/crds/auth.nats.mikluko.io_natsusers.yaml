@@ -27,7 +27,7 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
-    - jsonPath: .status.secretName
+    - jsonPath: .status.secretRef.name
       name: Secret
       type: string
     - jsonPath: .status.expiresAt
@@ -345,6 +345,7 @@ spec:
                   issuedJWT is the JWT that the controller last issued for the Secret. It is useless without the seed, and lacks its
                   signature if it is a bearer token or expires. The controller compares the spec with it, so that editing the Secret
                   cannot prevent a revocation.
+                  This field is internal.
                 maxLength: 786432
                 minLength: 1
                 type: string
@@ -405,11 +406,18 @@ spec:
                 maxItems: 1024
                 type: array
                 x-kubernetes-list-type: atomic
-              secretName:
-                description: secretName is the Secret that contains the credentials.
-                maxLength: 253
-                minLength: 1
-                type: string
+              secretRef:
+                description: secretRef names the Secret that contains the credentials.
+                properties:
+                  name:
+                    description: name is the Secret's name.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                    type: string
+                required:
+                - name
+                type: object
               waits:
                 description: waits lists what the resource is waiting for, and whether
                   the user must act.

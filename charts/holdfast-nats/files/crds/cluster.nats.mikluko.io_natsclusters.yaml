@@ -929,6 +929,7 @@ spec:
                             description: name is the Secret's name.
                             maxLength: 253
                             minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                             type: string
                         required:
                         - name
@@ -1314,29 +1315,40 @@ spec:
                   lameDuck sets how fast a stopping server disconnects its clients, which determines the duration of a rollout or
                   an eviction. Changing it restarts the servers one at a time, and that restart still uses the previous times.
                 properties:
-                  durationSeconds:
+                  duration:
                     description: |-
-                      durationSeconds is the longest time for the grace period and the disconnections together, from 30 to 300. A server
-                      with few clients stops sooner. Defaults to 120. The Pod's terminationGracePeriodSeconds is 180 more, and
-                      podTemplate can lower it to 30 more.
-                    format: int32
-                    maximum: 300
-                    minimum: 30
-                    type: integer
-                  gracePeriodSeconds:
+                      duration is the longest time for the grace period and the disconnections together, from 30s to 5m. A server with
+                      few clients stops sooner. Defaults to 2m. The Pod's termination grace period is 3m longer, and podTemplate can
+                      lower that margin to 30s.
+                    maxLength: 32
+                    minLength: 1
+                    pattern: ^(0|([0-9]{1,6}h)?([0-9]{1,7}m)?([0-9]{1,9}s)?)$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be from 30s to 5m
+                      rule: duration(self) >= duration('30s') && duration(self) <=
+                        duration('5m')
+                    - message: the largest unit is h, such as 168h for 7d
+                      rule: '!self.endsWith(''d'') && !self.endsWith(''w'')'
+                  gracePeriod:
                     description: |-
-                      gracePeriodSeconds is the time between notifying the clients and disconnecting the first one. It must be at least
-                      1 and less than durationSeconds. Defaults to 10.
-                    format: int32
-                    maximum: 299
-                    minimum: 1
-                    type: integer
+                      gracePeriod is the time between notifying the clients and disconnecting the first one. It must be at least 1s and
+                      less than duration. Defaults to 10s.
+                    maxLength: 32
+                    minLength: 1
+                    pattern: ^(0|([0-9]{1,6}h)?([0-9]{1,7}m)?([0-9]{1,9}s)?)$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be at least 1s
+                      rule: duration(self) >= duration('1s')
+                    - message: the largest unit is h, such as 168h for 7d
+                      rule: '!self.endsWith(''d'') && !self.endsWith(''w'')'
                 type: object
                 x-kubernetes-validations:
-                - message: gracePeriodSeconds must be less than durationSeconds, which
-                    defaults to 120
-                  rule: '!has(self.gracePeriodSeconds) || self.gracePeriodSeconds
-                    < (has(self.durationSeconds) ? self.durationSeconds : 120)'
+                - message: gracePeriod must be less than duration, which defaults
+                    to 2m
+                  rule: '!has(self.gracePeriod) || duration(self.gracePeriod) < duration(has(self.duration)
+                    ? self.duration : ''2m'')'
               leafRemotes:
                 description: |-
                   leafRemotes connects every server to hubs as a leaf node. Adding the first remote, adding the first with a
@@ -1693,6 +1705,7 @@ spec:
                             description: name is the Secret's name.
                             maxLength: 253
                             minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                             type: string
                         required:
                         - name
@@ -2157,6 +2170,7 @@ spec:
                             description: name is the Secret's name.
                             maxLength: 253
                             minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                             type: string
                         required:
                         - name
@@ -2395,6 +2409,7 @@ spec:
                             description: name is the Secret's name.
                             maxLength: 253
                             minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                             type: string
                         required:
                         - name
@@ -2892,14 +2907,20 @@ spec:
                         maxLength: 56
                         minLength: 56
                         type: string
-                      timeoutSeconds:
-                        description: timeoutSeconds limits each login, including the
-                          service's response. Defaults to nats-server's 2, or 3 with
-                          TLS.
-                        format: int32
-                        maximum: 300
-                        minimum: 1
-                        type: integer
+                      timeout:
+                        description: |-
+                          timeout limits each login, including the service's response. It is from 1s to 5m, and defaults to nats-server's
+                          2s, or 3s with TLS.
+                        maxLength: 32
+                        minLength: 1
+                        pattern: ^(0|([0-9]{1,6}h)?([0-9]{1,7}m)?([0-9]{1,9}s)?)$
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be from 1s to 5m
+                          rule: duration(self) >= duration('1s') && duration(self)
+                            <= duration('5m')
+                        - message: the largest unit is h, such as 168h for 7d
+                          rule: '!self.endsWith(''d'') && !self.endsWith(''w'')'
                       user:
                         description: user names the user that the service logs in
                           as. The servers send their requests in its account.
@@ -3286,6 +3307,7 @@ spec:
                         description: name is the Secret's name.
                         maxLength: 253
                         minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                         type: string
                     required:
                     - name
@@ -3401,7 +3423,7 @@ spec:
                 type: string
                 x-kubernetes-validations:
                 - message: version must be a semantic version of at least 2.15.0 without
-                    build metadata, for example 2.15.3
+                    build metadata, for example 2.15.4
                   rule: self.matches('^(0|[1-9][0-9]{0,8})[.](0|[1-9][0-9]{0,8})[.](0|[1-9][0-9]{0,8})(-(0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)([.](0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*))*)?$')
                     && !self.matches('^([01][.]|2[.]([0-9]|1[0-4])[.]|2[.]15[.]0-)')
               websocket:
@@ -3690,6 +3712,7 @@ spec:
                             description: name is the Secret's name.
                             maxLength: 253
                             minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                             type: string
                         required:
                         - name
@@ -4053,7 +4076,7 @@ spec:
                       minItems: 1
                       type: string
                     id:
-                      description: id identifies this occurrence in the keep-replica
+                      description: id identifies this occurrence in the accept-kept-replica
                         annotation.
                       maxLength: 16
                       minLength: 1
@@ -4203,8 +4226,9 @@ spec:
                     type: string
                 type: object
               examination:
-                description: examination is the running scan of all replicas of damaged
-                  or suspected streams.
+                description: |-
+                  examination is the running scan of all replicas of damaged or suspected streams.
+                  This field is internal.
                 properties:
                   startedAt:
                     description: startedAt is when the scans began.
@@ -4262,8 +4286,9 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               inventory:
-                description: inventory lists the objects of optional features as Kind/name,
-                  so that they are cleaned up with the feature.
+                description: |-
+                  inventory lists the objects of optional features as Kind/name, so that they are cleaned up with the feature.
+                  This field is internal.
                 items:
                   maxLength: 128
                   minLength: 1
@@ -4277,29 +4302,43 @@ spec:
                 minProperties: 1
                 properties:
                   grownVolumes:
-                    description: grownVolumes are the volumes that are larger than
-                      the spec requests, for example because of a volume autoscaler.
+                    description: |-
+                      grownVolumes are the volumes that are larger than the spec requests, for example because of a volume autoscaler.
+                      Each size also determines that server's default maxFileStore.
                     items:
                       description: GrownVolume is a volume that is larger than the
                         spec requests.
                       properties:
-                        server:
-                          description: server is the name of the server that uses
-                            it.
+                        member:
+                          description: member is the server or node that uses it.
                           maxLength: 253
                           minLength: 1
                           type: string
+                        requested:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          description: requested, if set, limits the record to a spec
+                            that requests this size.
+                          pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                          x-kubernetes-int-or-string: true
+                          maxLength: 64
                         size:
                           anyOf:
                           - type: integer
                           - type: string
-                          description: size determines the server's default maxFileStore,
-                            and the size of its next volume.
+                          description: size is the size that its replacement gets.
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                           x-kubernetes-int-or-string: true
                           maxLength: 64
+                        volume:
+                          description: volume is its name, if the member can have
+                            several.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
                       required:
-                      - server
+                      - member
                       - size
                       type: object
                     maxItems: 320
@@ -4447,7 +4486,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   id:
-                    description: id identifies the loss in the accept-lost-messages
+                    description: id identifies the loss in the dismiss-lost-messages
                       annotation. It changes when a stream is added.
                     maxLength: 16
                     minLength: 1
@@ -4481,13 +4520,15 @@ spec:
                 - id
                 type: object
               neverReady:
-                description: neverReady is true until the first server becomes ready.
-                  Until then, every field of the spec can be corrected.
+                description: |-
+                  neverReady is true until the first server becomes ready. Until then, every field of the spec can be corrected.
+                  This field is internal.
                 type: boolean
               noQuorumSince:
                 description: |-
                   noQuorumSince is when the responding servers were first seen without a meta leader or, without JetStream, without
                   routes to a majority. It is absent otherwise.
+                  This field is internal.
                 format: date-time
                 pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 maxItems: 0
@@ -4517,8 +4558,9 @@ spec:
                 minimum: 0
                 type: integer
               recreations:
-                description: recreations counts how often the operator has recreated
-                  each object for the present spec.
+                description: |-
+                  recreations counts how often the operator has recreated each object for the present spec.
+                  This field is internal.
                 items:
                   description: A Recreation counts the deletions of one object. The
                     operator stops before the third.
@@ -4552,8 +4594,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               removalScans:
-                description: removalScans has the verifications that precede removals.
-                  It is absent once no removal is left.
+                description: |-
+                  removalScans has the verifications that precede removals. It is absent once no removal is left.
+                  This field is internal.
                 minProperties: 1
                 properties:
                   leaving:
@@ -4609,16 +4652,17 @@ spec:
                     x-kubernetes-list-type: map
                 type: object
               removals:
-                description: removals lists the JetStream servers that are being removed
-                  or replaced, and requested replacements.
+                description: |-
+                  removals lists the JetStream servers that are being removed or replaced, and requested replacements.
+                  This field is internal.
                 items:
                   description: |-
                     RemovalStatus records the progress of a server's removal or replacement. The controller writes each phase before it
                     acts.
                   properties:
-                    acceptDataLoss:
+                    acceptServerLoss:
                       description: |-
-                        acceptDataLoss is true if the accept-data-loss annotation named the server while it did not respond. If its Pod
+                        acceptServerLoss is true if the accept-server-loss annotation named the server while it did not respond. If its Pod
                         cannot start, the server is removed without evacuation. The field is cleared when the server returns.
                       type: boolean
                     lostStreams:
@@ -4638,7 +4682,7 @@ spec:
                       type: string
                     onlyIfLost:
                       description: |-
-                        onlyIfLost is true if acceptDataLoss came with the request. The request then ends if the server returns before it
+                        onlyIfLost is true if acceptServerLoss came with the request. The request then ends if the server returns before it
                         has been removed.
                       type: boolean
                     phase:
@@ -4660,8 +4704,8 @@ spec:
                       type: string
                     scope:
                       description: |-
-                        scope limits acceptDataLoss. It is a digest of the streams and consumers that were given up, or "automatic" for a
-                        request of automatic recovery, which gives up only what the spec allows. acceptDataLoss is cleared if more would
+                        scope limits acceptServerLoss. It is a digest of the streams and consumers that were given up, or "automatic" for a
+                        request of automatic recovery, which gives up only what the spec allows. acceptServerLoss is cleared if more would
                         be lost. Without a scope, it covers the whole volume.
                       maxLength: 16
                       minLength: 1
@@ -4674,8 +4718,8 @@ spec:
                       minItems: 1
                       type: string
                     volumeUID:
-                      description: volumeUID identifies the volume whose loss was
-                        accepted. acceptDataLoss is cleared if the server gets another
+                      description: |-
+                        volumeUID identifies the volume whose loss was accepted. acceptServerLoss is cleared if the server gets another
                         PVC.
                       maxLength: 64
                       minLength: 1
@@ -4691,7 +4735,9 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               repair:
-                description: repair records the repair in progress. It is absent otherwise.
+                description: |-
+                  repair records the repair in progress. It is absent otherwise.
+                  This field is internal.
                 properties:
                   continueAfter:
                     description: continueAfter is set if status.damagedStreams was
@@ -4854,8 +4900,9 @@ spec:
                 minimum: 0
                 type: integer
               retainedData:
-                description: retainedData is true while neverReady is, if a PVC has
-                  data from an earlier NatsCluster.
+                description: |-
+                  retainedData is true while neverReady is, if a PVC has data from an earlier NatsCluster.
+                  This field is internal.
                 type: boolean
               rollout:
                 description: rollout records the rolling restart in progress. It is
@@ -4895,6 +4942,7 @@ spec:
                       minors lists the minor versions, such as 2.16, that restarted servers may have run during this rollout. Any of
                       them may have written JetStream data, so spec.version must stay within one minor version of each until the
                       rollout ends.
+                      This field is internal.
                     items:
                       maxLength: 128
                       minLength: 1
@@ -4943,8 +4991,9 @@ spec:
                       minLength: 1
                       type: string
                     disk:
-                      description: disk describes the contents of that storage, which
-                        can be erased while the PVC stays.
+                      description: |-
+                        disk describes the contents of that storage, which can be erased while the PVC stays.
+                        This field is internal.
                       minProperties: 1
                       properties:
                         changedAt:
@@ -5007,12 +5056,14 @@ spec:
                       description: |-
                         inventoryVolumeUID identifies the storage for which those two lists are complete. It is set once the meta leader has
                         listed the streams of a server that is down, or if the storage is new.
+                        This field is internal.
                       maxLength: 64
                       minLength: 1
                       type: string
                     joining:
-                      description: joining is true until a new or spare server has
-                        become ready and caught up for the first time.
+                      description: |-
+                        joining is true until a new or spare server has become ready and caught up for the first time.
+                        This field is internal.
                       type: boolean
                     message:
                       description: message explains why the server is not ready.
@@ -5050,8 +5101,9 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     unsettled:
-                      description: unsettled is true if the finding that makes the
-                        Settled condition False concerns this server.
+                      description: |-
+                        unsettled is true if the finding that makes the Settled condition False concerns this server.
+                        This field is internal.
                       type: boolean
                     version:
                       description: version is the nats-server version that the server
@@ -5063,6 +5115,7 @@ spec:
                       description: |-
                         volumeUID identifies the JetStream storage that the server last ran on. It is the UID of the PVC, or of the Pod
                         if storage is ephemeral.
+                        This field is internal.
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -5085,12 +5138,14 @@ spec:
                 description: |-
                   spareServer names a temporary server beyond spec.replicas. It keeps streams fully replicated while other servers
                   are replaced, and is removed afterwards.
+                  This field is internal.
                 maxLength: 63
                 minLength: 1
                 type: string
               spareZone:
-                description: spareZone is the zone for which spareServer is created,
-                  with spec.zones.
+                description: |-
+                  spareZone is the zone for which spareServer is created, with spec.zones.
+                  This field is internal.
                 maxLength: 63
                 minLength: 1
                 type: string
@@ -5155,7 +5210,7 @@ spec:
                       minItems: 1
                       type: string
                     id:
-                      description: id identifies this occurrence in the keep-replica
+                      description: id identifies this occurrence in the accept-kept-replica
                         annotation.
                       maxLength: 16
                       minLength: 1
@@ -5285,6 +5340,7 @@ spec:
                 description: |-
                   toleratedDifferences lists up to 1,024 streams whose replicas may differ, because their settings or consumers
                   changed under load, or because the user has accepted that.
+                  This field is internal.
                 items:
                   description: ToleratedDifference is a difference between the replicas
                     of a stream that is not reported unless it grows.

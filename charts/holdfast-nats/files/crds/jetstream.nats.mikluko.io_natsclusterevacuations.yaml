@@ -282,8 +282,9 @@ spec:
                 minimum: 0
                 type: integer
               requested:
-                description: requested lists the moves in progress. Deleting the evacuation
-                  cancels them.
+                description: |-
+                  requested lists the moves in progress. Deleting the evacuation cancels them.
+                  This field is internal.
                 items:
                   description: RequestedMove is a move that an evacuation has requested.
                   properties:
@@ -317,6 +318,7 @@ spec:
                 description: |-
                   sourceServerIDs identifies the server processes of the source. Balancers use it to distinguish the source from
                   unrelated NATS clusters that have the same name.
+                  This field is internal.
                 items:
                   maxLength: 1024
                   minLength: 1

@@ -218,14 +218,20 @@ spec:
                         maxLength: 253
                         minLength: 1
                         type: string
-                      secretName:
-                        description: secretName is the name of a Secret in the same
-                          namespace.
-                        maxLength: 253
-                        minLength: 1
-                        type: string
+                      secretRef:
+                        description: secretRef names a Secret in the same namespace.
+                        properties:
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - name
+                        type: object
                     required:
-                    - secretName
+                    - secretRef
                     type: object
                   handshakeFirst:
                     description: |-

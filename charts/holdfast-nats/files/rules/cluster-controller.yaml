@@ -30,7 +30,7 @@
 - apiGroups: [monitoring.coreos.com]
   resources: [podmonitors]
   verbs: [get, create, patch, delete]
-# OwnerReferencesPermissionEnforcement requires delete to take back the budget of a recreated cluster.
+# OwnerReferencesPermissionEnforcement requires delete to reclaim the budget of a recreated cluster.
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs: [get, list, watch, create, patch, delete]

@@ -40,7 +40,7 @@
 - apiGroups: [events.k8s.io]
   resources: [events]
   verbs: [create, patch]
-# After a rebuild, data is taken back without consent only if a NatsCluster in this Kubernetes cluster has it.
+# After a rebuild, data is reclaimed without consent only if a NatsCluster in this Kubernetes cluster has it.
 - apiGroups: [cluster.nats.mikluko.io]
   resources: [natsclusters]
   verbs: [get]

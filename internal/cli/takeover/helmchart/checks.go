@@ -77,7 +77,7 @@ func (r *run) blockAsChanged(plan *takeover.Plan) {
 }
 
 func (r *run) rollbackCommand() string {
-	return fmt.Sprintf("kubectl holdfast takeover helm %s -n %s --rollback", r.release, r.namespace)
+	return fmt.Sprintf("kubectl holdfast takeover garage-helm %s -n %s --rollback", r.release, r.namespace)
 }
 
 // readPods returns the Pods if all are ready and run the StatefulSet's template.

@@ -12,7 +12,7 @@ import (
 )
 
 // upgradePath has a release of each minor version, up to the oldest that a NatsCluster runs. There is no 2.13.
-var upgradePath = []string{"2.10.27", "2.11.17", "2.12.15", "2.14.10", "2.15.3"}
+var upgradePath = []string{"2.10.27", "2.11.17", "2.12.15", "2.14.10", "2.15.4"}
 
 var (
 	imageParts = regexp.MustCompile(`^(.*?)(?::([^:/@]+))?(?:@(.+))?$`)

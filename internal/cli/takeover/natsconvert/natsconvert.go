@@ -37,7 +37,7 @@ type Release struct {
 	PVCs []corev1.PersistentVolumeClaim
 	// Others are the remaining objects of the release, such as its Ingress, PodMonitor and ServiceAccount.
 	Others []unstructured.Unstructured
-	// Version is what the servers report, such as 2.15.3. If it is empty, the image tag is used.
+	// Version is what the servers report, such as 2.15.4. If it is empty, the image tag is used.
 	Version string
 	Options Options
 }

@@ -37,7 +37,7 @@ spec:
     spec:
       containers:
         - name: nats
-          image: nats:2.15.3-alpine
+          image: nats:2.15.4-alpine
           args: [--config, /etc/nats-config/nats.conf]
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -121,7 +121,7 @@ func TestSettingsAreKept(t *testing.T) {
 		"DEBUG: true":                `"inline":{"debug":true}`,
 		"N = 7\nping_max: $N":        `"inline":{"ping_max":7}`,
 		`server_tags: "az:b"`:        `"serverTags":{"az":"b"}`,
-		"lame_duck_duration: \"1m\"": `"durationSeconds":60`,
+		"lame_duck_duration: \"1m\"": `"duration":"60s"`,
 		"mqtt {port: 1883}":          `"mqtt":{}`,
 
 		"jetstream {store_dir: /data, sync: always}":     `"syncInterval":"always"`,
@@ -204,7 +204,7 @@ func TestEveryCauseIsNamedAtOnce(t *testing.T) {
 	const upgrade = "\nhelm upgrade a nats/nats -n ns --version 2.14.2 --reuse-values --set container.image.tag="
 	for _, want := range []string{
 		"setting first", "setting second", "*.a-nats-headless.ns.svc",
-		":" + upgrade + "2.12.15-alpine" + upgrade + "2.14.10-alpine" + upgrade + "2.15.3-alpine",
+		":" + upgrade + "2.12.15-alpine" + upgrade + "2.14.10-alpine" + upgrade + "2.15.4-alpine",
 	} {
 		if !strings.Contains(strings.Join(plan.Blockers, "\n"), want) {
 			t.Errorf("%q lacks %q", plan.Blockers, want)
@@ -331,14 +331,14 @@ func TestServersKeepTheUserThatOwnsTheirFiles(t *testing.T) {
 func TestTheRunningImageIsKept(t *testing.T) {
 	digest := "sha256:" + strings.Repeat("a", 64)
 	for image, want := range map[string]string{
-		"nats:2.15.3-alpine":            "nats:2.15.3-alpine",
-		"host:5000/library/nats:2.15.3": "host:5000/library/nats:2.15.3",
-		"nats:2.15-alpine":              "nats:2.15.3@" + digest,
-		"nats@" + digest:                "nats:2.15.3@" + digest,
+		"nats:2.15.4-alpine":            "nats:2.15.4-alpine",
+		"host:5000/library/nats:2.15.4": "host:5000/library/nats:2.15.4",
+		"nats:2.15-alpine":              "nats:2.15.4@" + digest,
+		"nats@" + digest:                "nats:2.15.4@" + digest,
 	} {
 		release := newRelease(t, "")
 		server(&release).Image = image
-		release.Version = "2.15.3"
+		release.Version = "2.15.4"
 		release.Pod = new(decode[corev1.Pod](t, `status: {containerStatuses: [{name: nats, imageID: "nats@`+digest+`"}]}`))
 		if got := renderPod(t, release).Containers[0].Image; got != want {
 			t.Errorf("%s: got %s", image, got)
@@ -401,7 +401,7 @@ func TestWhatDependsOnTheOldPodsBlocks(t *testing.T) {
 		"names the port nats": func(r *natsconvert.Release) {
 			r.Services[0].Annotations = map[string]string{"example.com/ssl-ports": "443, nats"}
 		},
-		"user ID is unknown": func(r *natsconvert.Release) { server(r).Image = "example/nats:2.15.3" },
+		"user ID is unknown": func(r *natsconvert.Release) { server(r).Image = "example/nats:2.15.4" },
 		"container.image.digest=": func(r *natsconvert.Release) {
 			server(r).Image = "nats@sha256:a"
 			r.Version = "2.14.2"

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -100,8 +101,8 @@ func (c *conversion) convertServer(config *section) {
 		c.spec.MaxPayload = resource.NewQuantity(size, resource.BinarySI)
 	}
 
-	c.spec.LameDuck.DurationSeconds = seconds(config.duration("lame_duck_duration"))
-	c.spec.LameDuck.GracePeriodSeconds = seconds(config.duration("lame_duck_grace_period"))
+	c.spec.LameDuck.Duration = seconds(config.duration("lame_duck_duration"))
+	c.spec.LameDuck.GracePeriod = seconds(config.duration("lame_duck_grace_period"))
 	for _, tag := range texts[string](config, "server_tags") {
 		key, value, isPair := strings.Cut(tag, ":")
 		if _, repeats := c.spec.ServerTags[key]; repeats || !isPair {
@@ -117,7 +118,13 @@ func (c *conversion) convertServer(config *section) {
 	}
 }
 
-func seconds(duration time.Duration) int32 { return int32(math.Ceil(duration.Seconds())) }
+// seconds rounds a duration up to whole seconds. Zero stays unset.
+func seconds(duration time.Duration) common.WholeDuration {
+	if duration == 0 {
+		return ""
+	}
+	return common.WholeDuration(fmt.Sprintf("%.0fs", math.Ceil(duration.Seconds())))
+}
 
 // checkPort blocks unless the listener has the port that a NatsCluster gives it.
 func (c *conversion) checkPort(block *section, listener string, names ...string) {

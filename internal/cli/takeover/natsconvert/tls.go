@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/certificates"
@@ -84,19 +85,19 @@ func (c *conversion) convertListenerTLS(block *section, listener string) v1beta1
 }
 
 // takeCertificate returns the Secret of the certificate. A copy would not be renewed, so it must have the usual keys.
-func (c *conversion) takeCertificate(block *section) v1beta1.SecretReference {
+func (c *conversion) takeCertificate(block *section) common.SecretReference {
 	certificate, _ := c.readFile(block.text("cert_file"))
 	key, _ := c.readFile(block.text("key_file"))
 	hasUsualKeys := certificate.from.Key == corev1.TLSCertKey && key.from.Key == corev1.TLSPrivateKeyKey
 	if !hasUsualKeys || certificate.from.Name != key.from.Name {
 		c.plan.Block("%scert_file and key_file must be the keys %s and %s of one Secret. Change them with helm upgrade",
 			block.path, corev1.TLSCertKey, corev1.TLSPrivateKeyKey)
-		return v1beta1.SecretReference{}
+		return common.SecretReference{}
 	}
-	return v1beta1.SecretReference{Name: certificate.from.Name}
+	return common.SecretReference{Name: certificate.from.Name}
 }
 
-func (c *conversion) certificateIn(ref v1beta1.SecretReference) *certificates.Reference {
+func (c *conversion) certificateIn(ref common.SecretReference) *certificates.Reference {
 	return &certificates.Reference{Name: ref.Name, Secret: fact.Known(c.Release.Secrets[ref.Name])}
 }
 

@@ -39,7 +39,7 @@ func (r *reconciliation) planLayout(ctx context.Context) outcome.Outcome {
 }
 
 func (r *reconciliation) recordGrownVolumes(ctx context.Context) outcome.Outcome {
-	return workload.RecordGrownVolumes(ctx, r.env, r.snap)
+	return workload.RecordGrownVolumes(ctx, r.snap, journal(r.out, r.out.setGrown))
 }
 
 func (r *reconciliation) recoverLostNodes(ctx context.Context) outcome.Outcome {
@@ -171,8 +171,8 @@ func (r *reconciliation) advanceRollout(ctx context.Context) (rollout.Plan, outc
 func (r *reconciliation) catchUp(ctx context.Context, node string) (wait.Wait, outcome.Outcome) {
 	out := tablesync.Run(ctx, r.env, r.snap, &r.memory.CatchUp, node)
 
-	const healthy = true // a node catches up only in a healthy cluster
-	round := r.memory.CatchUp.Observe(r.snap.Processes.Incarnations(), healthy)
+	// A node catches up only in a healthy cluster.
+	round := r.memory.CatchUp.Observe(r.snap.Processes.Incarnations(), true /* healthy */)
 	in := rollout.Input{Advisor: layout.NewAdvisor(r.snap.WithoutLost()), SyncTimer: tablesync.Timer(round)}
 	return in.CheckCaughtUp(node, tablesync.WhyIncomplete(round)), out
 }
@@ -204,8 +204,7 @@ func (r *reconciliation) startStoppedNodes(ctx context.Context) outcome.Outcome 
 	desired := r.desired
 	desired.Adoptable = nil
 
-	const layoutIdle = false
-	plan, out := workload.Run(ctx, r.env, r.snap, desired, layoutIdle, keepRunning)
+	plan, out := workload.Run(ctx, r.env, r.snap, desired, false /* layoutIdle */, keepRunning)
 	r.out.setWorkload(plan)
 	return out
 }

@@ -48,7 +48,7 @@ var (
 				v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked,
 				v1beta2.ConditionQuorumAtRisk, v1beta2.ConditionPeerUnreachable, v1beta2.ConditionSuspended,
 				v1beta2.ConditionStorageRecoveryReady, v1beta2.ConditionHistoryLost,
-				v1beta2.ConditionDiskPressure, v1beta2.ConditionFullyReplicated,
+				v1beta2.ConditionStoragePressure, v1beta2.ConditionFullyReplicated,
 				v1beta2.ConditionRemoteClustersHealthy, v1beta2.ConditionPublicEndpointReady,
 				v1beta2.ConditionNodeLocalPoolsReady,
 				v1beta2.ConditionGatewayConnected, v1beta2.ConditionGatewayTombstones,
@@ -152,6 +152,7 @@ func (r *reporter) reportIneffective(warnings []string, emitted string) string {
 
 func (r *reporter) setLayout(plan layout.Plan)               { r.report.Layout = &plan }
 func (r *reporter) setRecovery(plan lostnode.Plan)           { r.report.Recovery = &plan }
+func (r *reporter) setGrown(grown []common.GrownVolume)      { r.report.GrownVolumes = &grown }
 func (r *reporter) setFactor(plan replicationfactor.Plan)    { r.report.Factor = &plan }
 func (r *reporter) setRollout(plan rollout.Plan)             { r.report.Rollout = &plan }
 func (r *reporter) setOperation(last *v1beta2.LastOperation) { r.report.Operation = last }

@@ -178,7 +178,7 @@ func (r *reconciliation) syncPublicEndpoints(ctx context.Context) outcome.Outcom
 	return out
 }
 
-// readDiskRecords reads the records that are kept with the data, and stops if they belong to another owner.
+// readDiskRecords reads the records that are kept with the data. It stops at a newer format or another owner.
 func (r *reconciliation) readDiskRecords(ctx context.Context) outcome.Outcome {
 	holders, err := workload.SettingsHolders(ctx, r.env, r.snap, r.desired.Nodes)
 	if err != nil {
@@ -186,6 +186,9 @@ func (r *reconciliation) readDiskRecords(ctx context.Context) outcome.Outcome {
 	}
 	r.holders = append(holders, r.pools.SettingsHolders(r.snap.Plan)...)
 
+	if newer := disksettings.CheckFormat(r.holders); newer.Blocks() {
+		return step.Block(newer)
+	}
 	err = disksettings.Foreign(r.holders, r.env.Applier.Identity(r.snap.Cluster))
 	return step.Fail(r.snap.Cluster, err)
 }

@@ -13,8 +13,8 @@
 // # Crash safety
 //
 // Secrets are read from the API server, never from a cache. Each step is a single create, which fails if the Secret
-// exists, and the next reconcile continues from the Secrets that it finds. A Secret is written only to take
-// it back. Nothing is created while a required Secret cannot be read.
+// exists, and the next reconcile continues from the Secrets that it finds. A Secret is written only to reclaim
+// it. Nothing is created while a required Secret cannot be read.
 package credentials
 
 import (
@@ -45,7 +45,7 @@ import (
 
 var (
 	// gateSecret waits for the Secrets that a GarageCluster refers to, to exist and be valid.
-	gateSecret = wait.Gate{Name: "ClusterSecretsValid", Patience: wait.Startup, Reason: v1beta2.ReasonReconcileFailed}
+	gateSecret = wait.Gate{Name: "SecretsReady", Patience: wait.Startup, Reason: v1beta2.ReasonReconcileFailed}
 	// gateRPC waits for an RPC secret that nodes may still use to be restored.
 	gateRPC = wait.Gate{Name: "RPCSecretRestored", Patience: wait.Brief, Reason: v1beta2.ReasonReconcileFailed}
 )

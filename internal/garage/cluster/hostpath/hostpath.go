@@ -51,10 +51,9 @@ func OfPool(pool v1beta2.NodeLocalPoolSpec) Disks {
 		}
 	}
 
-	const writable = false
-	disks := Disks{disk(MetadataDir, pool.Metadata, writable)}
+	disks := Disks{disk(MetadataDir, pool.Metadata, false /* readOnly */)}
 	if len(pool.DataPaths) == 0 {
-		return append(disks, disk(DataDir, pool.Data, writable))
+		return append(disks, disk(DataDir, pool.Data, false /* readOnly */))
 	}
 
 	for _, entry := range pool.DataPaths {

@@ -56,7 +56,7 @@ func TestDrainBlocksLayoutChanges(t *testing.T) {
 			t.Errorf("%s: len(plan.Foreign) = %v, want 0: %q", name, len(plan.Foreign), plan.Foreign)
 		}
 
-		waitsForDrain := len(plan.Gates) == 1 && plan.Gates[0].Gate == GateBusy &&
+		waitsForDrain := len(plan.Gates) == 1 && plan.Gates[0].Gate == GateTurn &&
 			plan.Gates[0].Cause == "g-storage-0 is draining"
 		if plan.Wanted && !waitsForDrain {
 			t.Errorf("%s: gates %v", name, plan.Gates)

@@ -32,8 +32,8 @@ var (
 	GateSharedStaging = wait.Gate{Name: "SharedStagingOwn", Patience: wait.Brief}
 	// GateVersions waits for a rollout to bring all nodes to the same minor version of Garage.
 	GateVersions = wait.Gate{Name: "VersionsAgree", Patience: wait.Startup}
-	// GateBusy waits for another operation of the GarageCluster, which has its own waits.
-	GateBusy = wait.Gate{Name: "OtherOperation", Patience: wait.Delegated}
+	// GateTurn waits for another operation of the GarageCluster, which has its own waits.
+	GateTurn = wait.Gate{Name: "NoOtherOperation", Patience: wait.Delegated}
 	// GateLost waits for a role that was removed outside a drain to be restored.
 	GateLost = wait.Gate{Name: "RolesKept", Patience: wait.Delegated}
 	// GateRoom waits for the number of storage nodes to be within Garage's limit.
@@ -46,8 +46,8 @@ var (
 	GateErrors = wait.Gate{Name: "NoBlockErrors", Patience: 2 * time.Hour}
 	// GateAccepted waits for zones and capacities from which Garage can compute a layout, also for a drain.
 	GateAccepted = wait.Gate{Name: "LayoutAccepted"}
-	// GateSuspended waits for the user to resume a suspended GarageNode that an operation needs.
-	GateSuspended = wait.Gate{Name: "NotSuspended"}
+	// GateNodeResumed waits for the user to resume a suspended GarageNode that an operation needs.
+	GateNodeResumed = wait.Gate{Name: "NodeResumed"}
 )
 
 // members returns the managed nodes that have a role or get one in this change. Other nodes do not block it.
@@ -396,11 +396,11 @@ func checkVersions(v view) wait.Wait {
 }
 
 func checkNoRestart(v view) wait.Wait {
-	return GateBusy.If(v.Restarting != "", v.Restarting+" is restarting").On(v.Restarting)
+	return GateTurn.If(v.Restarting != "", v.Restarting+" is restarting").On(v.Restarting)
 }
 
 func checkNoDrain(v view) wait.Wait {
-	return GateBusy.If(v.Draining != "", v.Draining+" is draining").On(v.Draining)
+	return GateTurn.If(v.Draining != "", v.Draining+" is draining").On(v.Draining)
 }
 
 func checkBlocksMoved(v view) wait.Wait {

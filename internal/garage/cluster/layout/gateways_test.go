@@ -71,7 +71,7 @@ func summarizeGatewayPlan(plan Plan) string {
 
 // summarizeWait returns the name of the gate, or the cause if the wait is for another operation.
 func summarizeWait(w wait.Wait) string {
-	if w.Gate == GateBusy {
+	if w.Gate == GateTurn {
 		return "(" + w.Cause + ")"
 	}
 	return w.Gate.Name

@@ -28,8 +28,8 @@ func (p Plan) Waits() []wait.Wait {
 		waits = append(waits, Rejection(gate, p.Refused))
 	}
 
-	if wait.Has(waits, GateBusy) { // that operation reports the state of the members
-		waits = Only(waits, GateBusy, GateWritable, GateAccepted, GateRoom, GateSyncing)
+	if wait.Has(waits, GateTurn) { // that operation reports the state of the members
+		waits = Only(waits, GateTurn, GateWritable, GateAccepted, GateRoom, GateSyncing)
 	}
 
 	waits = Explained(waits, GateEnoughNodes, GateAnswers, GateConnected)
@@ -161,7 +161,7 @@ func (a Advisor) BlockErrors(found Findings) wait.Wait {
 
 // CheckSuspended returns the wait for a GarageNode that is suspended, or an open gate if the cause is empty.
 func (a Advisor) CheckSuspended(node, cause string) wait.Wait {
-	return GateSuspended.If(cause != "", cause).On(node).With(wait.Do("Resume GarageNode "+node,
+	return GateNodeResumed.If(cause != "", cause).On(node).With(wait.Do("Resume GarageNode "+node,
 		"kubectl", "patch", "garagenode", node, "-n", a.Namespace,
 		"--type", "merge", "-p", `{"spec":{"maintenance":{"suspended":false}}}`))
 }

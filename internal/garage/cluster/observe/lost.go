@@ -111,7 +111,7 @@ func (s Snapshot) RecoveringNode() string {
 
 // Recovering reports whether the node or its data volume is declared lost, or its metadata is being repaired.
 func (n Node) Recovering() bool {
-	return n.Confirms(v1beta2.AnnotationAcknowledgeLostSource) || n.Confirms(v1beta2.AnnotationAcceptDataLoss) ||
+	return n.Confirms(v1beta2.AnnotationAcknowledgeLostSource) || n.Confirms(v1beta2.AnnotationAcceptDataVolumeLoss) ||
 		n.Repairing()
 }
 

@@ -23,15 +23,18 @@ func (n Node) LastCrash() *corev1.ContainerStateTerminated {
 	return cmp.Or(garage.State.Terminated, garage.LastTerminationState.Terminated)
 }
 
+// OptionStaleReads follows the token of a RepairRequest to accept stale reads.
+const OptionStaleReads = ",accept-stale-reads"
+
 // RepairRequest returns the request to repair the node's metadata database. It names the node and the last Pod in
 // which Garage responded.
 func (n Node) RepairRequest() consent.Consent {
 	pod := cmp.Or(n.GarageNode.Status.ObservedPodUID, n.GarageNode.UID)
 	return consent.Consent{
-		On:    n.GarageNode,
-		Key:   v1beta2.AnnotationRepairMetadata,
-		Token: fmt.Sprintf("%s/%.8s", LossTarget(n.GarageNode), pod),
-		List:  true,
+		On:      n.GarageNode,
+		Key:     v1beta2.AnnotationRepairMetadata,
+		Token:   fmt.Sprintf("%s/%.8s", LossTarget(n.GarageNode), pod),
+		Options: []string{OptionStaleReads},
 	}
 }
 

@@ -48,8 +48,7 @@ func ResetDataLayoutPod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.
 	out := taskPod(node.Spec.ClusterRef.Name, pod, user, image, TaskResetDataLayout)
 	out.Namespace = node.Namespace
 	out.Name = node.Name + "-" + TaskResetDataLayout
-	const readOnlyMetadata = false
-	passDisks(&out.Spec.Containers[0], readOnlyMetadata)
+	passDisks(&out.Spec.Containers[0], false /* readOnlyMetadata */)
 	return out
 }
 

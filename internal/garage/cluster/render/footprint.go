@@ -31,9 +31,8 @@ func Footprint(
 	}
 	nodes := slices.Concat(existing, lists.Filter(slices.Concat(generated, plan.Gateways()), isNew))
 
-	const allServe = true
 	gateways := lists.Count(nodes, (*v1beta1.GarageNode).IsGateway)
-	objects = slices.Concat(plan.Shared(Replicas(cluster), allServe), plan.GatewayObjects(int32(gateways)))
+	objects = slices.Concat(plan.Shared(Replicas(cluster), true /* allServe */), plan.GatewayObjects(int32(gateways)))
 	for _, node := range nodes {
 		if !plan.Manages(node) || node.InPool() {
 			continue

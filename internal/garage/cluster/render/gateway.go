@@ -90,8 +90,7 @@ func (p *Plan) GatewayObjects(gateways int32) []client.Object {
 	}
 
 	if spec := deref(p.cluster.Spec.Gateway).PodDisruptionBudget; spec.IsEnabled() {
-		const allServe = true
-		budget := p.budgetFor(spec, gateways, allServe)
+		budget := p.budgetFor(spec, gateways, true /* allServe */)
 		budget.Name = name
 		budget.Spec.Selector.MatchLabels = inTier(budget.Spec.Selector.MatchLabels, v1beta2.TierGateway)
 		objects = append(objects, budget)

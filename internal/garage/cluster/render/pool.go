@@ -314,9 +314,9 @@ func hostDataDisks(pod *corev1.Pod) hostpath.Disks {
 // useAbsoluteBudget converts a budget to an integer minAvailable, the only form that Kubernetes can evaluate for the
 // Pods of a DaemonSet.
 func useAbsoluteBudget(budget *policyv1.PodDisruptionBudgetSpec, nodes int32) {
-	const roundUp = true
 	limit := cmp.Or(budget.MinAvailable, budget.MaxUnavailable)
-	count, _ := intstr.GetScaledValueFromIntOrPercent(limit, int(nodes), roundUp) // the CRD rejects an invalid percentage
+	// The CRD rejects an invalid percentage.
+	count, _ := intstr.GetScaledValueFromIntOrPercent(limit, int(nodes), true /* roundUp */)
 	if budget.MinAvailable == nil {
 		count = max(int(nodes)-count, 0)
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// pressurePercent is the disk usage from which DiskPressure is True.
+	// pressurePercent is the disk usage from which StoragePressure is True.
 	pressurePercent = 90
 	freeSpaceHint   = "Expand the volume, add nodes or delete objects."
 )
@@ -56,8 +56,8 @@ func (r Report) checkDiskSpace(node observe.Node) wait.Wait {
 	return wait.Wait{}
 }
 
-// diskPressure builds the DiskPressure condition from the usage in the node statuses, which does not flap.
-func (r Report) diskPressure(nodes map[string]v1beta1.GarageNodeStatus) metav1.Condition {
+// storagePressure builds the StoragePressure condition from the usage in the node statuses, which does not flap.
+func (r Report) storagePressure(nodes map[string]v1beta1.GarageNodeStatus) metav1.Condition {
 	var volumes, cramped []string
 	for _, node := range r.nodes() {
 		if observe.MetadataUsage(node) > 0 && r.snapshot().LacksSnapshotRoom(node, nodes[node.Name()]) {
@@ -83,9 +83,9 @@ func (r Report) diskPressure(nodes map[string]v1beta1.GarageNodeStatus) metav1.C
 	}
 
 	if len(problems) > 0 {
-		return condition(v1beta2.ConditionDiskPressure, metav1.ConditionTrue, v1beta2.ReasonLowDiskSpace,
+		return condition(v1beta2.ConditionStoragePressure, metav1.ConditionTrue, v1beta2.ReasonLowDiskSpace,
 			strings.Join(problems, " "))
 	}
-	return condition(v1beta2.ConditionDiskPressure, metav1.ConditionFalse, v1beta2.ReasonSufficientDiskSpace,
+	return condition(v1beta2.ConditionStoragePressure, metav1.ConditionFalse, v1beta2.ReasonSufficientDiskSpace,
 		fmt.Sprintf("No node reports a volume that is %d%% full.", pressurePercent))
 }

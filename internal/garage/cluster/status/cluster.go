@@ -74,7 +74,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	replicated := r.fillReplication(&next)
 	always := []metav1.Condition{
 		ready, topology, rolloutReady, drainReady, r.scaleDownBlocked(), r.quorum(next.Health),
-		r.unreachableCondition(), r.diskPressure(nodes),
+		r.unreachableCondition(), r.storagePressure(nodes),
 	}
 	optional := slices.Concat(
 		r.colocation(), r.poolsReady(), r.podExtrasValid(), r.recoveryReady(), r.Monitoring, r.suspension(),
@@ -131,6 +131,7 @@ func (r Report) fillOperations(next *v1beta2.GarageClusterStatus) {
 	}
 
 	r.fillFactor(next)
+	next.GrownVolumes = ptr.Deref(r.GrownVolumes, next.GrownVolumes)
 	next.Progress = ptr.Deref(r.Progress, next.Progress)
 	next.CredentialSnapshots = r.snapshots(next.CredentialSnapshots)
 	next.LastOperation = cmp.Or(r.Operation, next.LastOperation)

@@ -87,7 +87,7 @@ func TestDrainConditions(t *testing.T) {
 			proof:   false,
 		},
 		"a rollout": {
-			change:  refused(drain.GateBusy),
+			change:  refused(drain.GateTurn),
 			cluster: "False WaitingForStorageRollout: ",
 			node:    "False PreparationBlocked: ",
 			scaled:  "False ScaleDownSafe",

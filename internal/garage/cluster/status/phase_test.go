@@ -116,7 +116,7 @@ func TestPhaseSeparatesPlannedChangesFromIncidents(t *testing.T) {
 		"disk is nearly full": {
 			change:    func(r *Report) { editProcess(*r, 1, func(p *observe.Process) { p.Info.Metadata = free(1 << 29) }) },
 			phase:     running,
-			condition: v1beta2.ConditionDiskPressure,
+			condition: v1beta2.ConditionStoragePressure,
 			text:      "True LowDiskSpace: At least 90% full: g-storage-1 (metadata)",
 		},
 		"disk is full before Garage 2.4": {

@@ -46,7 +46,7 @@ const (
 
 var (
 	// gateResumed waits for the user to unset spec.maintenance.suspended of the GarageCluster.
-	gateResumed = wait.Gate{Name: "ClusterResumed", Reason: v1beta2.ReasonMaintenanceSuspended}
+	gateResumed = wait.Gate{Name: "Resumed", Reason: v1beta2.ReasonMaintenanceSuspended}
 	// gateScaleDown waits for the user to undo a scale-down that would leave fewer nodes than the replication factor.
 	gateScaleDown = wait.Gate{Name: "ScaleDownSafe", Reason: v1beta2.ReasonStorageScaleDownBlocked}
 	// gateAdded waits for a layout change, after which further nodes are created or a scale-down becomes safe.
@@ -56,7 +56,7 @@ var (
 	// gateNodes waits for a node that no operation restarts to run, prove its identity and connect to its peers.
 	gateNodes = wait.Gate{Name: "NodesReady", Patience: wait.Startup, Reason: v1beta2.ReasonNotAllReplicasReady}
 	// gateDisk waits for the user to make room on a volume that is full.
-	gateDisk = wait.Gate{Name: "DiskNotFull", Reason: v1beta2.ReasonLowDiskSpace}
+	gateDisk = wait.Gate{Name: "StorageWritable", Reason: v1beta2.ReasonLowDiskSpace}
 )
 
 // operationWaits returns the waits of the operations that this reconcile has evaluated, by operation.

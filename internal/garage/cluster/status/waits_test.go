@@ -132,10 +132,10 @@ func TestNodeThatStaysDownCausesOneMoreWrite(t *testing.T) {
 
 func TestSkippedOperationKeepsItsWaitUntilItMayBeObsolete(t *testing.T) {
 	for want, change := range map[string]func(*Report){
-		"RollingRestart/PodsReady!":   func(*Report) {},
-		"Health/NextStep":             func(r *Report) { r.Cluster.Generation++ },
-		"Reconcile/SpecValid!":        func(r *Report) { r.Failures = step.RejectSpec("invalid").Waits },
-		"Maintenance/ClusterResumed!": func(r *Report) { r.Cluster.Spec.Maintenance.Suspended = new(true) },
+		"RollingRestart/PodsReady!": func(*Report) {},
+		"Health/NextStep":           func(r *Report) { r.Cluster.Generation++ },
+		"Reconcile/SpecValid!":      func(r *Report) { r.Failures = step.RejectSpec("invalid").Waits },
+		"Maintenance/Resumed!":      func(r *Report) { r.Cluster.Spec.Maintenance.Suspended = new(true) },
 	} {
 		r := healthyReport()
 		r.Identity.Current[name(1)] = false // the rollout accounts for it
@@ -199,7 +199,7 @@ func TestWarningsStateWhatAPowerCutCanLose(t *testing.T) {
 	}
 }
 
-func TestDiskPressureComesBeforeSnapshotsFillTheDataVolume(t *testing.T) {
+func TestStoragePressureComesBeforeSnapshotsFillTheDataVolume(t *testing.T) {
 	size := func(text string) *resource.Quantity { return new(resource.MustParse(text)) }
 	for _, c := range []struct {
 		free, interval string
@@ -218,7 +218,7 @@ func TestDiskPressureComesBeforeSnapshotsFillTheDataVolume(t *testing.T) {
 		pvc.Status.Capacity = corev1.ResourceList{"storage": *size("10Gi")}
 		node.PVCs = append(node.PVCs[:0], pvc)
 
-		got := r.diskPressure(map[string]v1beta1.GarageNodeStatus{
+		got := r.storagePressure(map[string]v1beta1.GarageNodeStatus{
 			node.Name(): {DataPartition: &v1beta1.Partition{Total: size("20Gi"), Available: size(c.free)}},
 		})
 		if strings.Contains(got.Message, "snapshots may not fit") != c.want {

@@ -15,7 +15,7 @@ import (
 
 func TestOnlyLastingErrorsFailTheCluster(t *testing.T) {
 	for err, want := range map[error]bool{
-		ErrStale: false,
+		ErrSnapshotOutdated: false,
 		apierrors.NewNotFound(corev1.Resource("pods"), "a"):    false,
 		apierrors.NewNotFound(corev1.Resource("secrets"), "a"): true,
 		&adminapi.Error{Class: adminapi.Unavailable}:           false,

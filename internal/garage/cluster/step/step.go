@@ -101,17 +101,18 @@ func RejectSpec(cause string) outcome.Outcome {
 // Abort ends the reconcile with an error and without writing the status.
 func Abort(err error) outcome.Outcome { return outcome.Failed(err) }
 
-// ErrStale marks an error that only means that the snapshot is outdated. Unlike a stale transaction, it ends the
-// reconcile without a status write.
-var ErrStale = errors.New("changed since it was read")
+// ErrSnapshotOutdated marks an error that only means that the snapshot is outdated. Unlike a stale transaction, it
+// ends the reconcile without a status write.
+var ErrSnapshotOutdated = errors.New("changed since it was read")
 
-// isStale reports whether err is ErrStale, or shows that a Pod or GarageNode was deleted after it was read.
-func isStale(err error) bool {
+// isOutdated reports whether err is ErrSnapshotOutdated, or shows that a Pod or GarageNode was deleted after it was
+// read.
+func isOutdated(err error) bool {
 	if status, ok := errors.AsType[*apierrors.StatusError](err); ok && apierrors.IsNotFound(err) {
 		details := status.Status().Details
 		return details != nil && (details.Kind == "pods" || details.Kind == "garagenodes")
 	}
-	return errors.Is(err, ErrStale)
+	return errors.Is(err, ErrSnapshotOutdated)
 }
 
 // Fail ends the reconcile unless err is nil. The status reports the error unless it is a transient API server error.
@@ -119,7 +120,7 @@ func Fail(cluster *v1beta2.GarageCluster, err error) outcome.Outcome {
 	if err == nil {
 		return outcome.Continue()
 	}
-	if isStale(err) {
+	if isOutdated(err) {
 		return Abort(err)
 	}
 

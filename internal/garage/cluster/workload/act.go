@@ -100,8 +100,8 @@ func applyNode(ctx context.Context, env step.Env, snap observe.Snapshot, desired
 	return nil
 }
 
-// updateNode applies a GarageNode. If that adds a disk, it returns step.ErrStale to end the reconcile, because the
-// status would otherwise report the new spec as applied.
+// updateNode applies a GarageNode. If that adds a disk, it returns step.ErrSnapshotOutdated to end the reconcile,
+// because the status would otherwise report the new spec as applied.
 func updateNode(ctx context.Context, env step.Env, cluster client.Object, current, desired *v1beta1.GarageNode) error {
 	_, err := env.Applier.Apply(ctx, cluster, desired)
 	paths := desired.Spec.Storage.DataPaths
@@ -121,7 +121,7 @@ func updateNode(ctx context.Context, env step.Env, cluster client.Object, curren
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("GarageNode %s %w", current.Name, step.ErrStale)
+	return fmt.Errorf("GarageNode %s %w", current.Name, step.ErrSnapshotOutdated)
 }
 
 // AddMembers creates the GarageNodes that an inherited replication factor migration lacks, without their workloads. It

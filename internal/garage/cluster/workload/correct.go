@@ -86,8 +86,9 @@ func planCorrection(snap observe.Snapshot, node observe.Node) (stop bool, discar
 			return true, nil
 		}
 		mustBeRecreated := func(pvc corev1.PersistentVolumeClaim) bool {
-			const unused = false // while the StatefulSet exists, every bound PVC counts as used
-			return deletedUnbound(pvc, templates) || (len(desired.NamedClaims) > 0 && isOutdated(pvc, templates, unused))
+			// While the StatefulSet exists, every bound PVC counts as used.
+			return deletedUnbound(pvc, templates) ||
+				(len(desired.NamedClaims) > 0 && isOutdated(pvc, templates, false /* unused */))
 		}
 		return slices.ContainsFunc(node.PVCs, mustBeRecreated), nil
 	}

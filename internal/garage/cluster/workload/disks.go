@@ -158,7 +158,7 @@ func createPVCs(ctx context.Context, env step.Env, snap observe.Snapshot, node o
 			if err := discardPVC(ctx, env, node, existing); err != nil {
 				return err
 			}
-			return fmt.Errorf("PVC %s %w", existing.Name, step.ErrStale)
+			return fmt.Errorf("PVC %s %w", existing.Name, step.ErrSnapshotOutdated)
 		}
 
 		pvc := template.DeepCopy()

@@ -144,6 +144,9 @@ func RestoreRunningNodes(ctx context.Context, env step.Env, snap observe.Snapsho
 	if err != nil {
 		return step.Fail(snap.Cluster, err)
 	}
+	if newer := disksettings.CheckFormat(holders); newer.Blocks() {
+		return step.Block(newer)
+	}
 	return disksettings.RestoreNodes(ctx, env, snap, holders)
 }
 

@@ -48,6 +48,8 @@ type State struct {
 	Site owner.Site
 	// IsBlind is true if the servers could not be read, and may have revocations that no other source has.
 	IsBlind bool
+	// IsRefusedAsDeleted is true if a server has refused JWT, because it was not issued after a deletion of the account.
+	IsRefusedAsDeleted bool
 	// MaxSize is the size of the largest JWT that can be stored and pushed, in bytes.
 	MaxSize int
 	// observed is true if the servers replied.
@@ -68,6 +70,7 @@ const (
 func (s *State) SetJWT(token string) {
 	if token != s.JWT || s.Current == nil {
 		s.JWT = token
+		s.IsRefusedAsDeleted = false
 		s.Current = claims.DecodeOwn(token, s.Status.PublicKey)
 	}
 
@@ -290,7 +293,7 @@ func (s *State) signNewest(
 		}
 	}
 
-	if claims.NeedsRenewal(current.ClaimsData, ttl, now) || s.wasDeleted() {
+	if claims.NeedsRenewal(current.ClaimsData, ttl, now) || s.wasDeleted() || s.IsRefusedAsDeleted {
 		reusable = ""
 	}
 

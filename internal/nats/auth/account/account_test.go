@@ -413,52 +413,52 @@ func TestRetiringKeys(t *testing.T) {
 func TestCheckHolder(t *testing.T) {
 	since := new(metav1.Unix(100, 0))
 	for name, tc := range map[string]struct {
-		status    v1beta1.Holder
+		status    v1beta1.Ownership
 		id        string
 		issued    int64
 		reclaim   string
 		displaced bool
 	}{
-		"a new incarnation": {status: v1beta1.Holder{}, id: "default", issued: 200, displaced: false},
+		"a new incarnation": {status: v1beta1.Ownership{}, id: "default", issued: 200, displaced: false},
 		"a restored status": {
-			status:    v1beta1.Holder{UID: "old", Since: since},
+			status:    v1beta1.Ownership{UID: "old", Since: since},
 			id:        "default",
 			issued:    200,
 			displaced: false,
 		},
 		"a server that was away": {
-			status:    v1beta1.Holder{UID: "own", Since: since},
+			status:    v1beta1.Ownership{UID: "own", Since: since},
 			id:        "default",
 			issued:    50,
 			displaced: false,
 		},
 		"a copy": {
-			status:    v1beta1.Holder{UID: "own", Since: since},
+			status:    v1beta1.Ownership{UID: "own", Since: since},
 			id:        "default",
 			issued:    200,
 			displaced: true,
 		},
 		"reclaimed": {
-			status:    v1beta1.Holder{UID: "own", Since: since},
+			status:    v1beta1.Ownership{UID: "own", Since: since},
 			id:        "default",
 			issued:    200,
 			reclaim:   "other",
 			displaced: false,
 		},
 		"reclaimed from a third": {
-			status:    v1beta1.Holder{UID: "own", Since: since},
+			status:    v1beta1.Ownership{UID: "own", Since: since},
 			id:        "default",
 			issued:    200,
 			reclaim:   "third",
 			displaced: true,
 		},
-		"another owner ID": {status: v1beta1.Holder{}, id: "staging", issued: 50, displaced: true},
+		"another owner ID": {status: v1beta1.Ownership{}, id: "staging", issued: 50, displaced: true},
 	} {
 		s := newState(t, "a")
 		stored := jwt.NewAccountClaims("key")
 		s.Object.SetUID("own")
 		s.Object.SetAnnotations(map[string]string{"holdfast.dev/reclaim": tc.reclaim})
-		s.Status.Holder = tc.status
+		s.Status.Ownership = tc.status
 		stored.IssuedAt = tc.issued
 		stored.Tags = jwt.TagList{"managed-by:holdfast"}
 		claims.Marker{ID: tc.id, Holder: "other"}.Set(stored)

@@ -28,7 +28,7 @@ func (s *State) marker() claims.Marker {
 }
 
 // hasHeld reports whether a server has accepted a JWT of this object.
-func (s *State) hasHeld() bool { return s.Status.Holder.Since != nil }
+func (s *State) hasHeld() bool { return s.Status.Ownership.Since != nil }
 
 // foreignJWT returns the servers' newest JWT that the controller signed for another object, or nil.
 func (s *State) foreignJWT() (newest *jwt.AccountClaims) {
@@ -43,7 +43,7 @@ func (s *State) foreignJWT() (newest *jwt.AccountClaims) {
 
 // OtherCluster returns the Kubernetes cluster of the other object that has the account, as far as it is known.
 func (s *State) OtherCluster() owner.Cluster {
-	return cmp.Or(claims.MarkerOf(s.foreignJWT()).Cluster, owner.ParseCluster(s.Status.Holder.Cluster))
+	return cmp.Or(claims.MarkerOf(s.foreignJWT()).Cluster, owner.ParseCluster(s.Status.Ownership.Cluster))
 }
 
 // CheckNamespace returns a problem if the servers have a tenant's account only for another namespace. The key in its
@@ -91,12 +91,12 @@ func (s *State) CheckTenant(key, recorded string) error {
 	return nil
 }
 
-// CheckHolder updates status.holder, and returns a problem if a copy or another installation has the account on the
+// CheckHolder updates status.ownership, and returns a problem if a copy or another installation has the account on the
 // servers. If the servers did not reply, the previous result stands.
 func (s *State) CheckHolder() error {
-	holder := &s.Status.Holder
+	holder := &s.Status.Ownership
 	if holder.UID != s.uid() {
-		*holder = v1beta1.Holder{} // restored with the status
+		*holder = v1beta1.Ownership{} // restored with the status
 	}
 	if s.observed {
 		s.decideHolder(consent.Value(s.Object, owner.AnnotationReclaim))
@@ -111,16 +111,17 @@ func (s *State) CheckHolder() error {
 	case !s.hasHeld():
 		return resource.Stalled(v1beta1.ReasonDisplaced,
 			"An installation with another owner ID manages this account on the servers, so this one changes and deletes "+
-				"nothing.").With(reclaim.Remedy("To take it over, run"))
+				"nothing.").With(reclaim.Remedy("To reclaim it, run"))
 	default:
 		cause := s.OwnerID.Of(s.ID().Kind, s.Object).DisplacedCause("its account")
-		return resource.Stalled(v1beta1.ReasonDisplaced, "%s", cause).With(reclaim.Remedy("To take it back, run"))
+		return resource.Stalled(v1beta1.ReasonDisplaced, "%s", cause).With(reclaim.Remedy("To reclaim it, run"))
 	}
 }
 
-// decideHolder updates status.holder from the markers on the servers. reclaim is the value of the reclaim annotation.
+// decideHolder updates status.ownership from the markers on the servers. reclaim is the value of the reclaim
+// annotation.
 func (s *State) decideHolder(reclaim string) {
-	holder := &s.Status.Holder
+	holder := &s.Status.Ownership
 	foreign := s.foreignJWT()
 	marked := claims.MarkerOf(foreign)
 	holder.DisplacedBy = ""
@@ -147,7 +148,7 @@ func (s *State) decideHolder(reclaim string) {
 	if verdict == owner.Elsewhere {
 		holder.Cluster = string(marked.Cluster)
 	} else if verdict == owner.Reclaimable || reclaim == marked.Holder {
-		*holder = v1beta1.Holder{}
+		*holder = v1beta1.Ownership{}
 		return
 	}
 
@@ -161,6 +162,6 @@ func (s *State) Hold() (reclaimed bool) {
 	if s.hasHeld() {
 		return false
 	}
-	s.Status.Holder = v1beta1.Holder{UID: s.uid(), Since: new(metav1.Unix(s.Current.IssuedAt, 0))}
+	s.Status.Ownership = v1beta1.Ownership{UID: s.uid(), Since: new(metav1.Unix(s.Current.IssuedAt, 0))}
 	return claims.MarkerOf(s.foreignJWT()).Holder != ""
 }

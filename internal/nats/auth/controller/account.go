@@ -23,7 +23,9 @@ import (
 
 var (
 	// gateReferenced waits for a NatsOperator to select this NatsSystemAccount, which may stay unused.
-	gateReferenced = wait.Gate{Name: v1beta1.ReasonNotReferenced, Patience: wait.Delegated}
+	gateReferenced = wait.Gate{
+		Name: "SystemAccountReferenced", Patience: wait.Delegated, Reason: v1beta1.ReasonNotReferenced,
+	}
 	// gateDistributed waits for every server to have the account's current JWT.
 	gateDistributed = wait.Gate{Name: "AccountDistributed", Patience: resource.Patience}
 )
@@ -50,7 +52,7 @@ func (r *shared) startAccount(s *resource.Session, object client.Object) resourc
 	a.Current = claims.DecodeOwn(a.JWT, a.Status.PublicKey)
 	a.Site.Cluster = s.ClusterID
 	return resource.Handler{
-		Sync:     func(ctx context.Context) error { return a.sync(ctx, keepEnabled) },
+		Sync:     func(ctx context.Context) error { return a.sync(ctx, false /* disable */) },
 		Finalize: a.finalize,
 		Explain:  skipSameSecond(s),
 		Report: func(*resource.Problem) {
@@ -58,9 +60,6 @@ func (r *shared) startAccount(s *resource.Session, object client.Object) resourc
 		},
 	}
 }
-
-// keepEnabled makes sync apply the spec instead of disabling the account.
-const keepEnabled = false
 
 // sync first removes the access that has ended, and then applies the spec, unless the account must be disabled.
 func (a *accountRun) sync(ctx context.Context, disable bool) error {

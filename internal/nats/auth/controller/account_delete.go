@@ -29,7 +29,7 @@ import (
 func (a *accountRun) finalize(ctx context.Context) error {
 	a.RequeueAfter(a.RetryPeriod)
 	if hasEmptyStatus(a.Object) {
-		if err := a.sync(ctx, keepEnabled); err != nil {
+		if err := a.sync(ctx, false /* disable */); err != nil {
 			return err
 		}
 		return resource.Waiting(v1beta1.ReasonPending, "Finding the key to delete.")
@@ -62,7 +62,7 @@ func (a *accountRun) awaitStreams(ctx context.Context, remains error) error {
 	if apierrors.IsForbidden(err) {
 		if readErr := a.CheckCurrent(ctx); apierrors.IsForbidden(readErr) {
 			// The controller's RoleBinding was deleted with the namespace, so it cannot keep the account in service.
-			removeErr := a.remove(ctx, mayHaveStreams)
+			removeErr := a.remove(ctx, false /* empty */)
 			return cmp.Or(removeErr, err)
 		}
 	}
@@ -91,13 +91,14 @@ func (a *accountRun) awaitStreams(ctx context.Context, remains error) error {
 			return err
 		}
 	}
-	return resource.Blocked(blocked).With(a.forceDelete().Remedy("To continue, leave the streams in a disabled account"))
+	return resource.Blocked(blocked).
+		With(a.acceptAccessLoss().Remedy("To continue, leave the streams in a disabled account"))
 }
 
-func (a *accountRun) forceDelete() consent.Consent {
+func (a *accountRun) acceptAccessLoss() consent.Consent {
 	return consent.Consent{
 		On:    a.Object,
-		Key:   v1beta1.AnnotationForceDelete,
+		Key:   v1beta1.AnnotationAcceptStreamAccessLoss,
 		Token: a.Object.GetName(),
 		Loss:  loss.Loss{loss.Whole("access to the streams of account", a.Object.GetName())},
 	}
@@ -106,7 +107,7 @@ func (a *accountRun) forceDelete() consent.Consent {
 // checkDeletion returns a problem if the deletion must wait for streams, and reports whether it found none. An account
 // without its NatsOperator or grant cannot stay in service, so it does not wait. Neither does a displaced one.
 func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) {
-	if a.forceDelete().Given() || !a.WasPushed() {
+	if a.acceptAccessLoss().Given() || !a.WasPushed() {
 		return false, nil
 	}
 	if err := refs.Resolve(ctx, a.Client, a.Object, a.Operator(), &a.operator); err != nil {
@@ -122,7 +123,7 @@ func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) 
 	return err == nil, err
 }
 
-// refreshHolder updates status.holder from the servers, and reports whether another object has the account.
+// refreshHolder updates status.ownership from the servers, and reports whether another object has the account.
 // The NatsOperator must be loaded.
 func (a *accountRun) refreshHolder(ctx context.Context) (displaced bool) {
 	err := a.checkHolder(ctx)
@@ -151,15 +152,12 @@ func (a *accountRun) withdraw(ctx context.Context) error {
 	if err := refs.ConfirmDenial(ctx, a.Live, a.Object, a.Operator()); err != nil {
 		return err
 	}
-	if err := a.remove(ctx, mayHaveStreams); err != nil {
+	if err := a.remove(ctx, false /* empty */); err != nil {
 		return err
 	}
 	a.clearJWT()
 	return nil
 }
-
-// mayHaveStreams tells remove that the caller has not found the account empty.
-const mayHaveStreams = false
 
 // remove asks the NatsOperator to remove the account from every server, and also sends the first request itself,
 // because the NatsOperator may be about to disappear. If no server gets the request, remove records the account as

@@ -62,14 +62,13 @@ func (a *accountRun) restrict(ctx context.Context, disable bool) error {
 		return err
 	}
 
-	err = a.store(ctx, token, onlyIfNew)
-	mayPush := err == nil
-	if err != nil && urgent {
-		// The account's owner can make the write fail, for example by updating the object continuously.
-		mayPush = a.isLatest(ctx, hash)
+	err = a.store(ctx, token, false /* force */)
+	if err == nil {
+		return a.distribute(ctx, wanted, keepLifetime)
 	}
 
-	if mayPush {
+	// The account's owner can make the write fail, for example by updating the object continuously.
+	if urgent && a.isLatest(ctx, hash) {
 		a.push(ctx)
 	}
 	return err
@@ -137,8 +136,26 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (re
 
 	a.Events.Discard(a.Object, nil, discard.CauseSigningKeys, lost)
 	a.Events.Discard(a.Object, nil, discard.CauseTakeover, discard.Claims(dropped))
+	return retained, a.distribute(ctx, wanted, mayExtendLifetime)
+}
+
+// distribute pushes the stored JWT, and signs wanted again if a server has deleted the account since its issue. That
+// happens to an account that returns, because its NatsOperator repeats the deletion until the new JWT is stored.
+func (a *accountRun) distribute(ctx context.Context, wanted *jwt.AccountClaims, mayExtend bool) error {
 	a.push(ctx)
-	return retained, nil
+	if !a.IsRefusedAsDeleted {
+		return nil
+	}
+
+	token, err := a.sign(ctx, wanted, mayExtend)
+	if err != nil {
+		return err
+	}
+	if err := a.store(ctx, token, false /* force */); err != nil {
+		return err
+	}
+	a.push(ctx)
+	return nil
 }
 
 // checkHolder returns a problem unless this object may change the account on the servers.
@@ -147,7 +164,7 @@ func (a *accountRun) checkHolder(ctx context.Context) error {
 	site, unknown := connect.Site(ctx, a.Client, a.Live, a.systemConnection, a.Site, a.OtherCluster())
 	a.Site = site
 	err := a.CheckHolder()
-	retryIf(a.Session, a.Status.Holder.Cluster != "") // the consent is on an object that is not watched
+	retryIf(a.Session, a.Status.Ownership.Cluster != "") // the consent is on an object that is not watched
 	if unknown != nil && a.IsDisplaced() {
 		return unknown
 	}
@@ -255,9 +272,6 @@ func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExt
 	return token, nil
 }
 
-// onlyIfNew makes store skip the write for an unchanged JWT.
-const onlyIfNew = false
-
 // store makes token the account's JWT, and writes it to the API server if it is new or force is true.
 func (a *accountRun) store(ctx context.Context, token string, force bool) error {
 	changed := token != a.JWT
@@ -314,6 +328,7 @@ func (a *accountRun) push(ctx context.Context) {
 
 	a.pushed = a.JWT
 	result, err := a.link.push(ctx, a.JWT, a.Current.Issuer)
+	a.IsRefusedAsDeleted = result.failed.HasDeleted()
 	reason := v1beta1.ReasonAllServersCurrent
 	message := fmt.Sprintf("%d of %d servers have the current JWT.", result.total-len(result.failed), result.total)
 	if err == nil {
@@ -324,7 +339,7 @@ func (a *accountRun) push(ctx context.Context) {
 
 		if len(behind) < result.total {
 			if reclaimed := a.Hold(); reclaimed {
-				a.Events.Action(a.Object, nil, "Reclaimed", "Push", "Took back the account "+a.Status.PublicKey+".")
+				a.Events.Action(a.Object, nil, "Reclaimed", "Push", "Reclaimed the account "+a.Status.PublicKey+".")
 			}
 		}
 	}

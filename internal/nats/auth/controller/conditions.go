@@ -22,7 +22,7 @@ import (
 )
 
 // gateResigned waits for the JWTs of a retiring key to be signed again, once the servers accept the new key.
-var gateResigned = wait.Gate{Name: "RetiringKeysInUse", Patience: wait.Delegated}
+var gateResigned = wait.Gate{Name: "RetiringKeysUnused", Patience: wait.Delegated, Reason: "RetiringKeysInUse"}
 
 // untilNextSecond returns the delay after which a JWT gets a later time of issue.
 func untilNextSecond(s *resource.Session) time.Duration {

@@ -26,7 +26,7 @@ var (
 	// gateOwners waits for the objects of recorded users or accounts to be restored.
 	gateOwners = wait.Gate{Name: "OwnersRestored", Patience: resource.Patience}
 	// gateOrphans waits for the objects of users or accounts that lose their access within two minutes.
-	gateOrphans = wait.Gate{Name: "OrphanedKeys"}
+	gateOrphans = wait.Gate{Name: "NoOrphanedKeys", Reason: "OrphanedKeys"}
 )
 
 // orphanNotice is how long before their revocation orphaned keys need the user.

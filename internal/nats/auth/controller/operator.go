@@ -94,8 +94,8 @@ func (r *shared) removeAccounts(
 	if err != nil {
 		return err
 	}
-	const wasConnected = true // so that servers that reject the keys count as a fault
-	link := openLink(ctx, r.roster, signers, wasConnected)
+	// Servers that reject the keys count as a fault, as they do after a connection.
+	link := openLink(ctx, r.roster, signers, true /* wasConnected */)
 	return link.remove(ctx, operator.Status.SystemAccount, entries)
 }
 

@@ -168,7 +168,7 @@ func (l *serverLink) checkHolder(ctx context.Context, system v1beta1.SystemAccou
 	if claims.IsTaken(system.PublicKey, system.JWT, stored.JWTs) {
 		return resource.Stalled(v1beta1.ReasonDisplaced,
 			"A copy or another installation holds the system account, and decides which accounts are deleted or disabled.").
-			With(wait.Do("To take it back, follow the Ready condition of NatsSystemAccount " + system.Name))
+			With(wait.Do("To reclaim it, follow the Ready condition of NatsSystemAccount " + system.Name))
 	}
 	return nil
 }

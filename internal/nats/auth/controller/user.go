@@ -116,13 +116,13 @@ func (u *userRun) revokeOutdated(ctx context.Context) (keys.Credentials, error) 
 	if key := u.User.Spec.PublicKey; key != "" {
 		return keys.Credentials{Key: keys.Key{Public: key}, Token: revocation.IssuedJWT(u.User.Status)}, nil
 	}
-	if u.User.Status.SecretName == "" && !slices.Contains(u.User.Finalizers, v1beta1.FinalizerRevoke) {
+	if u.User.Status.SecretRef.Name == "" && !slices.Contains(u.User.Finalizers, v1beta1.FinalizerRevoke) {
 		return keys.Credentials{}, nil // a new user. If its Secret exists, creating it fails and the retry reads it
 	}
 	return u.readCredentials(ctx)
 }
 
-// readCredentials reads the user's Secret, and journals the recorded key if the Secret lacks it. It takes back a Secret
+// readCredentials reads the user's Secret, and journals the recorded key if the Secret lacks it. It reclaims a Secret
 // that an earlier incarnation left.
 func (u *userRun) readCredentials(ctx context.Context) (keys.Credentials, error) {
 	creds, err := u.keys.ReadCredentials(ctx, u.OwnerID, u.User)
@@ -134,7 +134,7 @@ func (u *userRun) readCredentials(ctx context.Context) (keys.Credentials, error)
 	}
 	reclaimed, err := creds.Reclaim(ctx, u.applier, u.User)
 	if reclaimed {
-		u.Emit("Reclaimed", "Took back Secret %s.", keys.CredentialsOf(u.User).Name)
+		u.Emit("Reclaimed", "Reclaimed Secret %s.", keys.CredentialsOf(u.User).Name)
 	}
 	return creds, err
 }
@@ -284,13 +284,13 @@ func (u *userRun) store(ctx context.Context, creds keys.Credentials, issuer stri
 	}
 
 	u.Record(creds.Key.Public, creds.Token, issuer)
-	if status.SecretName != name {
-		if err := u.keys.DeleteCredentials(ctx, u.OwnerID, u.User, status.SecretName); err != nil {
+	if status.SecretRef.Name != name {
+		if err := u.keys.DeleteCredentials(ctx, u.OwnerID, u.User, status.SecretRef.Name); err != nil {
 			return err
 		}
 	}
 
-	status.SecretName = name
+	status.SecretRef.Name = name
 	return nil
 }
 

@@ -104,7 +104,7 @@ func (u *userRun) reportJournal(ctx context.Context) (err error) {
 
 // withdraw revokes a user that lost its grant or role, and deletes its Secret after journalling the key.
 func (u *userRun) withdraw(ctx context.Context, denial error) error {
-	if status := u.User.Status; status.PublicKey == "" && status.SecretName == "" {
+	if status := u.User.Status; status.PublicKey == "" && status.SecretRef.Name == "" {
 		return nil // a restore may still create the grant. Otherwise, the account revokes a recorded key as an orphan
 	}
 	if refs.IsDenied(denial) {
@@ -145,12 +145,12 @@ func (u *userRun) revokeAll(ctx context.Context) error {
 
 // deleteSecrets deletes the Secrets named in the spec and in the status.
 func (u *userRun) deleteSecrets(ctx context.Context) error {
-	for name := range sets.New(keys.CredentialsOf(u.User).Name, u.User.Status.SecretName) {
+	for name := range sets.New(keys.CredentialsOf(u.User).Name, u.User.Status.SecretRef.Name) {
 		if err := u.keys.DeleteCredentials(ctx, u.OwnerID, u.User, name); err != nil {
 			return err
 		}
 	}
-	u.User.Status.SecretName = ""
+	u.User.Status.SecretRef.Name = ""
 	return nil
 }
 

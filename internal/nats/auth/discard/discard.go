@@ -203,7 +203,8 @@ func editsSigningKeys(live, edited client.Object) bool {
 func previewUser(live, edited *v1beta1.NatsUser) (steps preview.Steps) {
 	status := edited.Status
 	_, cause := revocation.Outdated(edited.Spec, status, time.Now())
-	if status.SecretName != "" && keys.CredentialsOf(live) != keys.CredentialsOf(edited) && edited.Spec.PublicKey == "" {
+	if status.SecretRef.Name != "" && keys.CredentialsOf(live) != keys.CredentialsOf(edited) &&
+		edited.Spec.PublicKey == "" {
 		cause = cmp.Or(cause, CauseSecret)
 	}
 	if cause != "" && status.PublicKey != "" {

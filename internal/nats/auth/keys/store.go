@@ -227,8 +227,7 @@ func (s *Store) identity(ctx context.Context, owner Owner) (Key, error) {
 	}
 
 	name := owner.Generated().Identity
-	const claim = true
-	key, found, err := s.generated(ctx, owner, name, claim)
+	key, found, err := s.generated(ctx, owner, name, true /* claim */)
 	switch {
 	case err != nil:
 		return key, err

@@ -101,7 +101,7 @@ func ReviewUsers(previous map[string]Entry, users Users, grace Grace) (review Re
 		}
 
 		if user := byOwner[entry.Owner]; users.isUnclaimed(user) {
-			if entry.suits(key, user) { // it may still take the key back
+			if entry.suits(key, user) { // it may still reclaim the key
 				entry.MissingSince = notMissing
 				review.Keys[key] = entry
 				continue

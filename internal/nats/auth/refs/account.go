@@ -96,7 +96,7 @@ func (a Account) WasPushed() bool { return a.Status.Distribution != nil }
 
 // IsDisplaced reports whether a copy of the account, or another installation, has it on the servers.
 func (a Account) IsDisplaced() bool {
-	holder := a.Status.Holder
+	holder := a.Status.Ownership
 	if holder.DisplacedBy == "" || holder.UID != string(a.Object.GetUID()) {
 		return false
 	}

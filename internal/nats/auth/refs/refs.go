@@ -88,7 +88,7 @@ func Resolve(
 func ConfirmDenial(ctx context.Context, live client.Reader, from client.Object, to ID) error {
 	err := Authorize(ctx, live, from, to)
 	if err == nil {
-		err = resource.ErrStale // the cache lacks the grant
+		err = resource.ErrReadAgain // the cache lacks the grant
 	}
 	return resource.IgnoreProblem(err)
 }

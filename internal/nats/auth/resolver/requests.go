@@ -42,8 +42,8 @@ func (s *Servers) Lookup(ctx context.Context, account string) (Stored, error) {
 	return stored, err
 }
 
-// Push sends an account JWT to every server. A server overwrites its stored JWT even if the new one is older or has an
-// untrusted signer, so the caller must first check Lookup and Trust.
+// Push sends an account JWT to every server. A server before 2.15.4 overwrites its stored JWT even if the new one is
+// older or has an untrusted signer, so the caller must first check Lookup and Trust.
 func (s *Servers) Push(ctx context.Context, token string) (Failures, error) {
 	replies, err := s.gather(ctx, sysapi.ClaimsUpdate, []byte(token))
 	return s.failures(replies), err

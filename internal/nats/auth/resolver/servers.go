@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/nats-io/nats.go"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -115,6 +116,17 @@ type Failures map[string]string
 func (f Failures) String() string {
 	causes := lists.Map(slices.Sorted(maps.Keys(f)), func(name string) string { return msgfmt.Because(name, f[name]) })
 	return msgfmt.Reasons(causes)
+}
+
+// HasDeleted reports whether a server has refused a JWT that was not issued after the last deletion of its account.
+// Servers remember deletions from version 2.15.4.
+func (f Failures) HasDeleted() bool {
+	for _, cause := range f {
+		if strings.Contains(cause, "jwt was deleted") {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *Servers) failures(replies map[string]reply) Failures {

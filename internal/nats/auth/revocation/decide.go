@@ -92,6 +92,6 @@ func covers(list jwt.RevocationList, pending []v1beta1.RevokedKey) bool {
 func IsRejection(reason string) bool {
 	return slices.Contains([]string{
 		v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonReferenceNotFound, v1beta1.ReasonNotReferenced,
-		v1beta1.ReasonPublicKeyInUse, v1beta1.ReasonDisplaced, owner.ReasonHeldByOtherCluster,
+		v1beta1.ReasonPublicKeyInUse, v1beta1.ReasonDisplaced, owner.ReasonOwnedByOtherCluster,
 	}, reason)
 }

@@ -25,8 +25,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
-// gateAccountHeld waits for the user's account to be taken back from another installation.
-var gateAccountHeld = wait.Gate{Name: "AccountHeld", Patience: resource.Patience, Reason: v1beta1.ReasonDisplaced}
+// gateAccountOwned waits for the user's account to be reclaimed from another installation.
+var gateAccountOwned = wait.Gate{Name: "AccountOwned", Patience: resource.Patience, Reason: v1beta1.ReasonDisplaced}
 
 // maxClockSkew is how far in the future a previous leader may have issued a JWT.
 const maxClockSkew = 24 * time.Hour
@@ -273,7 +273,7 @@ func (s *State) RevokeChanged(creds keys.Credentials) {
 func (s *State) CheckAccount() error {
 	switch {
 	case s.Account.IsDisplaced():
-		return resource.Blocked(gateAccountHeld.Closedf("%s is displaced, so its users are not signed.", s.Account.ID())).
+		return resource.Blocked(gateAccountOwned.Closedf("%s is displaced, so its users are not signed.", s.Account.ID())).
 			With(s.Account.ID().Inspect(v1beta1.ConditionReady))
 	case s.Claims == nil:
 		return refs.NotSigned(s.Account.ID())
@@ -283,7 +283,7 @@ func (s *State) CheckAccount() error {
 
 // IsReturning reports whether an earlier incarnation had a generated key, and may have left its Secret.
 func (s *State) IsReturning() bool {
-	return s.User.Spec.PublicKey == "" && s.User.Status.SecretName == "" &&
+	return s.User.Spec.PublicKey == "" && s.User.Status.SecretRef.Name == "" &&
 		len(s.Issued.KeysOf(record.UserOwner(s.User))) > 0
 }
 
@@ -300,7 +300,7 @@ func (s *State) CheckRecorded(key string) error {
 // CheckRestored returns a problem if a restored Secret is for another account key. Replacing it would hide that the
 // account's seeds were not restored.
 func (s *State) CheckRestored(creds keys.Credentials) error {
-	if status := s.User.Status; status.PublicKey != "" || status.SecretName != "" {
+	if status := s.User.Status; status.PublicKey != "" || status.SecretRef.Name != "" {
 		return nil
 	}
 

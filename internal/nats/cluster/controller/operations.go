@@ -3,19 +3,15 @@ package controller
 import (
 	"context"
 
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/transaction"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/recovery"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/stuckrestart"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/catchup"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
@@ -27,8 +23,7 @@ func (r *reconciliation) moveLeaders(ctx context.Context) outcome.Outcome {
 	}
 
 	r.report.Damage.Misled = repair.MoveLeaders(ctx, r.env, r.snap)
-	copies, _ := r.copies.LoadOrStore(client.ObjectKeyFromObject(r.cluster), &catchup.Memory{})
-	copies.(*catchup.Memory).Run(ctx, r.env, r.snap)
+	r.memory.copies.Run(ctx, r.env, r.snap)
 	return outcome.Continue()
 }
 
@@ -109,9 +104,8 @@ func (r *reconciliation) reportLostServers(ctx context.Context) {
 }
 
 func (r *reconciliation) recoverer() recovery.Actor {
-	spares, _ := r.spares.LoadOrStore(client.ObjectKeyFromObject(r.cluster), &localvolume.Spares{})
 	return recovery.Actor{
-		Env: r.env, Permitted: r.AutomaticRecovery, Start: r.RecoveryStart, Spares: spares.(*localvolume.Spares),
+		Env: r.env, Permitted: r.AutomaticRecovery, Start: r.RecoveryStart, Spares: &r.memory.spares,
 	}
 }
 

@@ -35,6 +35,9 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 	if r.cluster.Spec.Maintenance.IsSuspended() {
 		steps = r.suspendedSteps()
 	}
+	if r.snap.Known().CheckRecordFormat().Blocks() {
+		steps = r.downgradedSteps()
+	}
 	out := r.runUntilStop(ctx, steps...)
 
 	// These run however those steps ended, because certificates also expire and Nodes vanish while a cluster is blocked.
@@ -97,6 +100,17 @@ func (r *reconciliation) suspendedSteps() []stepFunc {
 		r.verifyFiles,
 		r.observeLinks,
 		r.awaitResume,
+	}
+}
+
+// downgradedSteps returns the steps that continue while the servers have the records of a newer operator. None of them
+// writes to a PVC.
+func (r *reconciliation) downgradedSteps() []stepFunc {
+	return []stepFunc{
+		r.syncBudget,
+		r.syncAccounts,
+		r.observeLinks,
+		r.awaitNewerOperator,
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -16,11 +17,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/catchup"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -69,11 +75,9 @@ type Reconciler struct {
 	// RecoveryStart, if set, makes the grace period of automatic recovery start again with this process.
 	RecoveryStart *autorecovery.Start
 
-	// debouncers maps each cluster's key to its *pdb.Debouncer, trackers to its *damage.Tracker, scans to its
-	// *verify.Memory, copies to its *catchup.Memory, and spares to its *localvolume.Spares.
-	debouncers, trackers, scans, copies, spares sync.Map
-
-	outages apply.Outages
+	// memories has a *clusterMemory by name, because the UID of a deleted NatsCluster is no longer available.
+	memories sync.Map
+	outages  apply.Outages
 }
 
 // The time of a reconcile is divided into equal shares, so that slow servers cannot prevent the status write. With a
@@ -105,4 +109,26 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster
 // Observer returns a new observer of the cluster's servers.
 func (r *Reconciler) Observer(cluster *v1beta1.NatsCluster) *observe.Observer {
 	return &observe.Observer{Cluster: cluster, OwnerID: r.OwnerID, Live: r.Live, Monitor: r.Monitor, Accounts: r.System}
+}
+
+// clusterMemory is what the steps remember about one NatsCluster between reconciles.
+type clusterMemory struct {
+	uid    types.UID
+	budget pdb.Debouncer
+	damage damage.Tracker
+	scans  verify.Memory
+	copies catchup.Memory
+	spares localvolume.Spares
+}
+
+// memoryOf returns the memory of a cluster. A recreated cluster starts with an empty one.
+func (r *Reconciler) memoryOf(cluster *v1beta1.NatsCluster) *clusterMemory {
+	key := client.ObjectKeyFromObject(cluster)
+	stored, _ := r.memories.Load(key)
+	memory, found := stored.(*clusterMemory)
+	if !found || memory.uid != cluster.UID {
+		memory = &clusterMemory{uid: cluster.UID}
+		r.memories.Store(key, memory)
+	}
+	return memory
 }

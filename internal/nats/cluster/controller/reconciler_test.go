@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
@@ -121,7 +122,7 @@ func TestSlowServerDoesNotStarveStatusWrite(t *testing.T) {
 func TestEveryMissingCertificateIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, cluster := newReconciler(t)
-		cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "for-clients"}}
+		cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "for-clients"}}
 		cluster.Spec.Routes.TLS.SecretRef.Name = "for-routes"
 		if _, err := r.Reconcile(t.Context(), cluster); err != nil {
 			t.Fatal(err)
@@ -174,5 +175,34 @@ func TestDeletedClusterIsDisconnected(t *testing.T) {
 
 	if !strings.HasPrefix(keys[0], prefix) || strings.HasPrefix(keys[1], prefix) {
 		t.Errorf("disconnected prefix %q, want it to match only the first of %q", prefix, keys)
+	}
+}
+
+func TestRecreatedClusterStartsWithEmptyMemory(t *testing.T) {
+	r, cluster := newReconciler(t)
+	old := newReconciliation(r, cluster).memory
+	if newReconciliation(r, cluster).memory != old {
+		t.Fatal("memory was lost between reconciles")
+	}
+
+	cluster.UID = "recreated"
+
+	if newReconciliation(r, cluster).memory == old {
+		t.Error("the previous cluster's memory was reused")
+	}
+}
+
+func TestDeletedClusterIsForgotten(t *testing.T) {
+	r, _ := newReconciler(t)
+	gone := &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "gone"}}
+	r.memoryOf(gone)
+
+	_, err := r.ByName().Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(gone)})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for key := range r.memories.Range {
+		t.Errorf("in-memory state outlives the cluster: %v", key)
 	}
 }

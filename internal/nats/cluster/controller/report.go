@@ -32,7 +32,7 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 	EventRules: events.Rules{
 		Types: []string{
 			v1beta1.ConditionReady, v1beta1.ConditionProgressing, v1beta1.ConditionStoragePressure, v1beta1.ConditionDeleting,
-			v1beta1.ConditionGatewaysConnected, v1beta1.ConditionLeafnodesConnected, v1beta1.ConditionPodMonitorReady,
+			v1beta1.ConditionGatewaysConnected, v1beta1.ConditionLeafnodesConnected, v1beta1.ConditionMonitoringReady,
 			v1beta1.ConditionCARotation, v1beta1.ConditionSettingsIgnored, v1beta1.ConditionSuspended,
 		},
 		Warnings: []string{
@@ -126,8 +126,7 @@ func (r *reconciliation) finish(ctx context.Context, out outcome.Outcome) (recon
 	// A force-step annotation must not stay until a later rollout if this reconcile did not reach that step.
 	isRetried := out.Skipped || out.Kind() == outcome.KindFailed
 	if r.report.Rollout == nil && !isRetried {
-		const used = false
-		if err := rollout.ConsumeForceStep(ctx, r.env, r.cluster, used); err != nil {
+		if err := rollout.ConsumeForceStep(ctx, r.env, r.cluster, false /* used */); err != nil {
 			return outcome.Result(outcome.Failed(err))
 		}
 	}

@@ -72,11 +72,7 @@ func (r *Reconciler) ByName() reconcile.Reconciler { return manager.ByName(r.Cli
 func (r *Reconciler) forget(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
 	r.Metrics.Forget(v1beta1.KindNatsCluster, request.NamespacedName)
 	r.outages.Forget(request.NamespacedName)
-	r.debouncers.Delete(request.NamespacedName)
-	r.trackers.Delete(request.NamespacedName)
-	r.scans.Delete(request.NamespacedName)
-	r.copies.Delete(request.NamespacedName)
-	r.spares.Delete(request.NamespacedName)
+	r.memories.Delete(request.NamespacedName)
 	if r.Disconnect != nil {
 		r.Disconnect(observe.ConnectionPrefix(request.NamespacedName))
 	}

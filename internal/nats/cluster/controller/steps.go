@@ -5,12 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
-	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
 	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/accounts"
@@ -26,8 +23,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/credentialrestart"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/recovery"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
@@ -44,6 +41,7 @@ type reconciliation struct {
 	*Reconciler
 	cluster *v1beta1.NatsCluster
 	env     step.Env
+	memory  *clusterMemory
 	report  status.Report
 
 	// input is the spec with the contents of its references. prepareRenderInput and the steps after it complete it.
@@ -76,7 +74,10 @@ func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliat
 	}
 	recreations := recreate.Open(cluster.Generation, cluster.Status.Recreations)
 	return &reconciliation{
-		Reconciler: r, cluster: cluster, report: status.Report{Cluster: cluster, Recreations: recreations},
+		Reconciler: r,
+		cluster:    cluster,
+		memory:     r.memoryOf(cluster),
+		report:     status.Report{Cluster: cluster, Recreations: recreations},
 		env: step.Env{
 			Client: r.Client, Live: r.Live, Applier: applier, NATS: r.Observer(cluster), Events: r.Events, Clock: r.Clock,
 			Recreations: recreations,
@@ -106,8 +107,7 @@ func (r *reconciliation) observeServers(ctx context.Context) {
 	r.report.Settled = r.snap.Settled
 	r.report.Stranded = r.snap.Stranded
 
-	tracker, _ := r.trackers.LoadOrStore(client.ObjectKeyFromObject(r.cluster), &damage.Tracker{})
-	r.damage = tracker.(*damage.Tracker).Observe(r.snap, r.Clock.Now())
+	r.damage = r.memory.damage.Observe(r.snap, r.Clock.Now())
 	r.report.Damage = r.damage
 
 	r.zones = zones.Read(ctx, r.Live, r.snap)
@@ -136,14 +136,17 @@ func (r *reconciliation) awaitResume(context.Context) outcome.Outcome {
 	return step.Block(step.Suspended(r.cluster))
 }
 
+func (r *reconciliation) awaitNewerOperator(context.Context) outcome.Outcome {
+	return step.Block(r.snap.Known().CheckRecordFormat())
+}
+
 // syncBudget updates the PodDisruptionBudget. Evictions do not wait for a valid spec.
 func (r *reconciliation) syncBudget(ctx context.Context) outcome.Outcome {
 	if r.env.DryRun {
 		return outcome.Continue()
 	}
 
-	debouncer, _ := r.debouncers.LoadOrStore(client.ObjectKeyFromObject(r.cluster), &pdb.Debouncer{})
-	budget, out := evictions.SyncBudget(ctx, r.env, r.snap, debouncer.(*pdb.Debouncer))
+	budget, out := evictions.SyncBudget(ctx, r.env, r.snap, &r.memory.budget)
 	r.budget = budget
 	r.report.BudgetStale = budget.Stale
 	return out
@@ -171,9 +174,8 @@ func (r *reconciliation) verifyFiles(ctx context.Context) outcome.Outcome {
 		return outcome.Continue()
 	}
 
-	memory, _ := r.scans.LoadOrStore(client.ObjectKeyFromObject(r.cluster), &verify.Memory{})
 	verifier := verify.Actor{
-		Env: r.env, Memory: memory.(*verify.Memory), Transport: r.ScrubTransport, Installed: r.ScrubImage != "",
+		Env: r.env, Memory: &r.memory.scans, Transport: r.ScrubTransport, Installed: r.ScrubImage != "",
 	}
 	result := verifier.Run(ctx, r.snap, r.damage.Streams)
 	r.report.Verification = &result
@@ -222,7 +224,7 @@ func (r *reconciliation) resolveLinks(ctx context.Context) outcome.Outcome {
 
 	r.input.LeafRemotes = resolved.Remotes
 	r.input.Preloads = resolved.Preloads
-	r.supercluster = links.Supercluster(r.cluster, resolved, r.connections)
+	r.supercluster = workload.NewSupercluster(r.cluster, resolved, r.connections)
 	r.report.Resolved = resolved
 	return out
 }

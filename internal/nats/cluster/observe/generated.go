@@ -93,8 +93,7 @@ func (o *Observer) Processes(ctx context.Context, snap Snapshot) map[string]sett
 	ctx, cancel := context.WithTimeout(ctx, varzTime)
 	defer cancel()
 
-	const queryJetStream = false
-	reloadable := settled.Check(ctx, o.Monitor, targetsByAddress(silent), queryJetStream)
+	reloadable := settled.Check(ctx, o.Monitor, targetsByAddress(silent), false /* queryJetStream */)
 	all := map[string]settled.ServerFacts{}
 	maps.Copy(all, reloadable.Servers)
 	maps.Copy(all, snap.Settled.Servers)

@@ -102,7 +102,7 @@ func LastSeen(cluster *v1beta1.NatsCluster, server string) v1beta1.ServerStatus 
 	})
 }
 
-// Owns reports whether the cluster controls the object or can take it back. It is false for an object that is still
+// Owns reports whether the cluster controls the object or can reclaim it. It is false for an object that is still
 // controlled by a deleted namesake, because the garbage collector is about to delete it.
 func Owns(id owner.ID, cluster *v1beta1.NatsCluster, object metav1.Object) bool {
 	relation := id.Of(v1beta1.KindNatsCluster, cluster).Relation(cluster, object)

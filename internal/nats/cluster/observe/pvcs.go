@@ -15,11 +15,15 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/recordformat"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
 // History is the value of v1beta1.AnnotationHistory. Package reclaim maintains it.
 type History struct {
+	// Format is the version of all records on the object. See package recordformat.
+	Format int `json:"format,omitempty"`
 	// Writer is the UID of the NatsCluster that wrote Removal, Spare and Lost.
 	Writer types.UID `json:"writer,omitempty"`
 	// Version is the nats-server version that the server last reported. Minors are those that it may have run since.
@@ -55,18 +59,41 @@ func (s Server) HistoryHolder() client.Object {
 	return nil
 }
 
-// History returns the server's records. They are empty if the annotation is missing or invalid.
+// historyText returns the server's records as JSON, or "" if it has none.
+func (s Server) historyText() string {
+	if object := s.HistoryHolder(); object != nil {
+		return object.GetAnnotations()[v1beta1.AnnotationHistory]
+	}
+	return ""
+}
+
+// History returns the server's records. They are empty if the annotation is missing or invalid. If it has a newer
+// format, the storage counts as having unknown content.
 func (s Server) History() History {
-	holder := s.HistoryHolder()
-	if holder == nil {
-		return History{}
+	text := s.historyText()
+	if recordformat.IsNewer(text) {
+		return History{Adopted: true}
 	}
 
 	var history History
-	if err := json.Unmarshal([]byte(holder.GetAnnotations()[v1beta1.AnnotationHistory]), &history); err != nil {
+	if err := json.Unmarshal([]byte(text), &history); err != nil {
 		return History{}
 	}
 	return history
+}
+
+// CheckRecordFormat blocks if a server, or a PVC that it could adopt, has records in a newer format.
+func (s Servers) CheckRecordFormat() wait.Wait {
+	for _, server := range s {
+		text := server.historyText()
+		if server.OtherPVC != nil {
+			text = server.OtherPVC.Annotations[v1beta1.AnnotationHistory]
+		}
+		if newer := recordformat.Check("server "+server.Name, text); newer.Blocks() {
+			return newer
+		}
+	}
+	return wait.Wait{}
 }
 
 // Retained reports whether the PVC may have data from before the given creation time of a NatsCluster that has never

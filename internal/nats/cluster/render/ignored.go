@@ -41,8 +41,7 @@ func Ignored(cluster *v1beta1.NatsCluster) []string {
 	add(!HasSystemUser(spec), "the controller has no system user",
 		map[string]bool{"tls.serverName": ptr.Deref(spec.TLS, v1beta1.ListenerTLS{}).ServerName != ""})
 
-	const always = true
-	add(always, "that listener is disabled", map[string]bool{
+	add(true, "that listener is disabled", map[string]bool{
 		"servicePorts[websocket]": spec.WebSocket == nil && slices.Contains(spec.ServicePorts, WebSocket),
 		"servicePorts[mqtt]":      spec.MQTT == nil && slices.Contains(spec.ServicePorts, MQTT),
 	})
@@ -54,7 +53,7 @@ func Ignored(cluster *v1beta1.NatsCluster) []string {
 	add(hasReplicas && !canReplace, "a replacement needs three servers and a system user",
 		map[string]bool{"automaticRecovery for a lost server": spec.AutomaticRecovery.Enabled})
 
-	add(always, "the controller sets it", overridden(cluster))
+	add(true, "the controller sets it", overridden(cluster))
 	slices.Sort(clauses)
 	return clauses
 }

@@ -1,8 +1,8 @@
 package render
 
 import (
-	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 )
@@ -18,11 +18,11 @@ const (
 )
 
 func lameDuckDuration(spec v1beta1.LameDuck) int32 {
-	return cmp.Or(spec.DurationSeconds, defaultLameDuckDuration)
+	return int32(spec.Duration.Or(defaultLameDuckDuration * time.Second).Seconds())
 }
 
 func lameDuckGracePeriod(spec v1beta1.LameDuck) int32 {
-	return cmp.Or(spec.GracePeriodSeconds, defaultLameDuckGracePeriod)
+	return int32(spec.GracePeriod.Or(defaultLameDuckGracePeriod * time.Second).Seconds())
 }
 
 // formatSeconds returns a duration for nats.conf. The text is part of the revision, so another format would restart

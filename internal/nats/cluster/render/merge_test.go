@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
@@ -291,17 +292,17 @@ func TestGenericEphemeralVolumeReplacesEmptyDir(t *testing.T) {
 
 func TestTerminationGracePeriodFollowsLameDuck(t *testing.T) {
 	for _, test := range []struct {
-		duration int32
+		duration common.WholeDuration
 		patch    string
 		want     int64 // 0 if the patch is rejected
 	}{
-		{duration: 30, patch: `{}`, want: 210},
-		{duration: 300, patch: `{}`, want: 480},
-		{duration: 30, patch: `{"terminationGracePeriodSeconds":60}`, want: 60},
-		{duration: 30, patch: `{"terminationGracePeriodSeconds":59}`, want: 0},
-		{duration: 300, patch: `{"terminationGracePeriodSeconds":300}`, want: 0},
+		{duration: "30s", patch: `{}`, want: 210},
+		{duration: "300s", patch: `{}`, want: 480},
+		{duration: "30s", patch: `{"terminationGracePeriodSeconds":60}`, want: 60},
+		{duration: "30s", patch: `{"terminationGracePeriodSeconds":59}`, want: 0},
+		{duration: "300s", patch: `{"terminationGracePeriodSeconds":300}`, want: 0},
 	} {
-		pod, err := patched(func(s *v1beta1.NatsClusterSpec) { s.LameDuck.DurationSeconds = test.duration }, test.patch)
+		pod, err := patched(func(s *v1beta1.NatsClusterSpec) { s.LameDuck.Duration = test.duration }, test.patch)
 		got := ptr.Deref(pod.TerminationGracePeriodSeconds, 0)
 		if got != test.want {
 			t.Errorf("%+v: got %v, want %v", test, got, test.want)

@@ -56,7 +56,7 @@ func podRules(base, merged corev1.PodSpec) []rule {
 			field:  "terminationGracePeriodSeconds",
 			broken: grace == nil || *grace < lameDuck+minShutdownTime,
 			message: fmt.Sprintf("must be at least %d: a server has %d seconds to move its clients, and then shuts down; "+
-				"raise it, or lower spec.lameDuck.durationSeconds", lameDuck+minShutdownTime, lameDuck),
+				"raise it, or lower spec.lameDuck.duration", lameDuck+minShutdownTime, lameDuck),
 		},
 		{
 			field:  "dnsPolicy",

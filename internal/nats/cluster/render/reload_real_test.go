@@ -20,8 +20,9 @@ import (
 
 	"github.com/onsi/gomega"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -153,7 +154,7 @@ func tryReload(t *testing.T, r rootFS, version, program, key string, change keyC
 	out := mustRender(t, quickstartWith(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
 		spec.Version = version
 		spec.Replicas = 2
-		spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "demo-cert"}}
+		spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "demo-cert"}}
 		spec.ServerTags = map[string]string{"zone": "b"}
 		spec.Auth = &v1beta1.Auth{}
 		in.Trust = trust(operator)

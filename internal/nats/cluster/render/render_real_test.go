@@ -25,6 +25,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/onsi/gomega"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
@@ -53,7 +54,7 @@ func realServers(t *testing.T) map[string]string {
 
 // variants returns specs that together use every configuration key.
 func variants() map[string]render.Input {
-	secret := v1beta1.SecretReference{Name: "demo-cert"}
+	secret := common.SecretReference{Name: "demo-cert"}
 	return map[string]render.Input{
 		"quickstart": quickstart(),
 		"everything": quickstartWith(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
@@ -114,7 +115,7 @@ func TestRealServerReportsRevision(t *testing.T) {
 			out := mustRender(t, quickstartWith(func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
 				spec.Version = version
 				spec.Replicas = 1
-				spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "demo-cert"}}
+				spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "demo-cert"}}
 				spec.ServerTags = map[string]string{"zone": "b", "rack": "7"}
 			}))
 

@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/support/golden"
@@ -86,7 +87,7 @@ func TestRenderGolden(t *testing.T) {
 		"quickstart": quickstart(),
 		"standalone": quickstartWith(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
 			spec.Replicas = 1
-			spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "demo-cert"}}
+			spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "demo-cert"}}
 			spec.ServerTags = map[string]string{"zone": "b", "az": "1"}
 			spec.Exporter.Enabled = new(false)
 			spec.Monitor.NetworkPolicy = new(false)
@@ -103,7 +104,7 @@ func TestRenderGolden(t *testing.T) {
 func TestEndpoints(t *testing.T) {
 	plain := mustRender(t, quickstart()).Endpoints
 	tls := mustRender(t, quickstartWith(func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
-		spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "demo-cert"}}
+		spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "demo-cert"}}
 	})).Endpoints
 
 	want := []v1beta1.Endpoints{
@@ -279,7 +280,7 @@ func TestImages(t *testing.T) {
 func TestTLSIsRenderedWithoutCertificate(t *testing.T) {
 	out := mustRender(t, quickstartWith(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
 		in.RoutesTLS = nil
-		spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "demo-cert"}}
+		spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "demo-cert"}}
 	}))
 	config := parse(t, out.Servers[0].Config)
 

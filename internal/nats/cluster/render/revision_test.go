@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 	"pgregory.net/rapid"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
@@ -36,7 +37,7 @@ func drawInput(t *rapid.T) render.Input {
 	spec.Routes.TLS.Enabled = new(rapid.Bool().Draw(t, "route TLS"))
 	in.RoutesTLS.Digest = rapid.SampledFrom([]string{"r1", "r2"}).Draw(t, "route certificate")
 	if rapid.Bool().Draw(t, "TLS") {
-		spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "demo-cert"}}
+		spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "demo-cert"}}
 		digest := rapid.SampledFrom([]string{"c1", "c2"}).Draw(t, "certificate")
 		in.ClientTLS = &render.Certificate{SecretName: "demo-cert", Digest: digest}
 	}
@@ -109,8 +110,8 @@ func changeOne(t *rapid.T, in *render.Input) {
 		"tags":      func() { spec.ServerTags = map[string]string{"another": ""} },
 		"limit":     func() { spec.JetStream.Limits.MaxFileStore = new(resource.MustParse("1Gi")) },
 		"sync":      func() { spec.JetStream.SyncInterval = "10s" },
-		"duration":  func() { spec.LameDuck.DurationSeconds = 30 },
-		"grace":     func() { spec.LameDuck.GracePeriodSeconds = 1 },
+		"duration":  func() { spec.LameDuck.Duration = "30s" },
+		"grace":     func() { spec.LameDuck.GracePeriod = "1s" },
 		"emptyDir":  func() { spec.JetStream.VolumeClaimTemplate = nil },
 		"jetstream": func() { spec.JetStream = nil },
 		"exporter":  func() { spec.Exporter = v1beta1.Exporter{Image: v1beta1.ExporterImage{Tag: "another"}} },
@@ -279,7 +280,7 @@ func TestExplicitLameDuckDefaultsKeepTheRevision(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		implicit := drawInput(t)
 		explicit := copyOf(implicit)
-		explicit.Cluster.Spec.LameDuck = v1beta1.LameDuck{DurationSeconds: 120, GracePeriodSeconds: 10}
+		explicit.Cluster.Spec.LameDuck = v1beta1.LameDuck{Duration: "120s", GracePeriod: "10s"}
 		if a, b := drawn(t, implicit).Revision, drawn(t, explicit).Revision; a != b {
 			t.Errorf("the revision changed from %s to %s", a, b)
 		}

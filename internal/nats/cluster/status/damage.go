@@ -12,9 +12,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
@@ -116,7 +116,7 @@ func previewRepair(r Report) (steps preview.Steps) {
 		steps.Note(preview.Wait, "These steps repeat for any damaged streams that the status has no room for")
 	}
 
-	steps.Discard("the servers restart", rollout.TotalLoss(r.snapshot(), rollout.Gated, servers...))
+	steps.Discard("the servers restart", disruption.TotalLoss(r.snapshot(), disruption.Gated, servers...))
 	steps.Discard("a replica to keep was chosen", damage.ChosenLoss(r.Cluster))
 	return steps
 }

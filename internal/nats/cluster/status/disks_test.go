@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 )
 
 const (
@@ -156,7 +156,7 @@ func TestLostStreamsAreCollectedDuringTheRefillAndStayUntilAccepted(t *testing.T
 	g.Expect(status.MessageLoss).To(gomega.Equal(lost))
 
 	accepted := healthy(following(status), refilled, recreating("A/UNSEEN"))
-	accepted.Cluster.Annotations = map[string]string{v1beta1.AnnotationAcceptLostMessages: lost.ID}
+	accepted.Cluster.Annotations = map[string]string{v1beta1.AnnotationDismissLostMessages: lost.ID}
 	g.Expect(Build(accepted, now.Add(time.Hour)).MessageLoss).To(gomega.BeZero())
 }
 

@@ -26,7 +26,7 @@ var (
 	// gateWritable waits for free space and a restart after a server has failed to write.
 	gateWritable = wait.Gate{Name: "StorageWritable", Reason: v1beta1.ReasonWriteFailed}
 	// gateShutdown waits for a server to move its clients and stop. It ends with the Pod's grace period at the latest.
-	gateShutdown = wait.Gate{Name: "LameDuck", Patience: wait.Measured}
+	gateShutdown = wait.Gate{Name: "LameDuckEnded", Patience: wait.Measured}
 	// gateCopied waits for stream replicas to catch up while every server is online.
 	gateCopied = wait.Gate{Name: "StreamsCopied", Patience: wait.Measured}
 )
@@ -245,7 +245,7 @@ func lostDiskRemedies(r Report, server observe.Server, condition string) []wait.
 	// A request would be queued behind an evacuation, which in turn waits for this server.
 	evacuating := r.snapshot().ServerInPhase(v1beta1.RemovalEvacuating)
 	isQueued := evacuating != "" && evacuating != server.Name
-	if isQueued || removal.WhyUnsupported(r.Cluster, server.Name) != "" {
+	if isQueued || render.WhyNotRemovable(r.Cluster, server.Name) != "" {
 		return []wait.Remedy{byHand}
 	}
 	return []wait.Remedy{replace}
@@ -260,7 +260,7 @@ func stallRemedies(r Report, unready []string) (remedies []wait.Remedy) {
 	}
 
 	isIdle := r.Cluster.Status.Repair == nil && len(r.Cluster.Status.Removals) == 0
-	if len(unready) == 1 && isIdle && r.Rendered != nil && removal.WhyNotReplaceable(r.Cluster, *r.Rendered) == "" {
+	if len(unready) == 1 && isIdle && r.Rendered != nil && render.WhyNotReplaceable(r.Cluster, *r.Rendered) == "" {
 		return append(remedies,
 			removal.ReplaceRemedy(r.Cluster, unready[0], "If it stalls again, copy its streams to a new volume"))
 	}

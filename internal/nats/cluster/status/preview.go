@@ -12,11 +12,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/deletion"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
@@ -41,7 +42,7 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 		steps.Add(preview.Create, "", plannedNames(r)...)
 	case len(r.Waiting) > 0:
 		steps.Note(preview.Unknown, "A certificate must be issued first. Mounting a new Secret restarts the servers.")
-		steps.Discard("the servers may restart", rollout.TotalLoss(snap, rollout.Gated))
+		steps.Discard("the servers may restart", disruption.TotalLoss(snap, disruption.Gated))
 		for _, waiting := range r.Waiting {
 			steps.Note(preview.Wait, waiting.Cause)
 		}
@@ -120,7 +121,7 @@ func previewRollout(r Report) (steps preview.Steps) {
 			steps.Note(preview.Wait, damage.CheckStop(snap, snap.Known().Get(name)).Cause)
 		}
 		forced := rollout.Force(snap, name).Given()
-		lost = append(lost, rollout.TotalLoss(snap, forced, name)...)
+		lost = append(lost, disruption.TotalLoss(snap, forced, name)...)
 	}
 	steps.Discard("the servers restart", lost)
 
@@ -139,7 +140,7 @@ func previewRollout(r Report) (steps preview.Steps) {
 // Node recovers.
 func previewUnschedulable(r Report, closed wait.Wait) preview.Step {
 	server := closed.Members[0]
-	isRequested := r.Removal != nil && removal.Find(r.Removal.Journal, server) != nil
+	isRequested := r.Removal != nil && observe.FindRemoval(r.Removal.Journal, server) != nil
 	switch {
 	case isRequested || slices.Contains(r.Expansion.Outdated, server):
 		return preview.Step{Action: preview.Wait, Reason: "The replacement comes first, because " + closed.Cause}
@@ -178,13 +179,13 @@ func previewRemoval(r Report) (steps preview.Steps) {
 
 	switch name := consent.Value(r.Cluster, v1beta1.AnnotationReplaceServer); {
 	case name == "" || name == v1beta1.CancelRequest:
-	case r.Settled.Known && removal.Find(r.Cluster.Status.Removals, name) == nil: // a dry run journals in memory
+	case r.Settled.Known && observe.FindRemoval(r.Cluster.Status.Removals, name) == nil: // a dry run journals in memory
 		steps.Note(preview.Blocked, whyNotReplaced(r, name))
 	default:
 		steps.Add(preview.Replace, "requested by annotation", name)
 	}
 	for _, entry := range r.Removal.Journal {
-		if entry.AcceptDataLoss != nil && entry.RejoinAfter == nil {
+		if entry.AcceptServerLoss != nil && entry.RejoinAfter == nil {
 			steps.Discard(removal.CauseAcknowledged, removal.Loss(r.Cluster, entry.Name, entry.VolumeUID))
 		}
 	}
@@ -195,7 +196,7 @@ func previewRemoval(r Report) (steps preview.Steps) {
 
 // whyNotReplaced explains a replace-server annotation that the operator would remove without journalling it.
 func whyNotReplaced(r Report, name string) string {
-	problem := v1beta1.AnnotationAcceptDataLoss + " does not apply to the server as it is now"
+	problem := v1beta1.AnnotationAcceptServerLoss + " does not apply to the server as it is now"
 	if r.snapshot().Known().Get(name) == (observe.Server{Name: name}) {
 		problem = "the server does not exist"
 	}

@@ -27,7 +27,7 @@ func withRecovery(r Report, waits []wait.Wait) []wait.Wait {
 			continue
 		}
 		if isCovered && !isOthersRepair(r, w) {
-			w.Gate = step.GateQueued
+			w.Gate = step.GateTurn
 			w.Cause += "; waiting for the automatic recovery of " + msgfmt.Names(w.Members)
 			w.Remedies = nil
 		}

@@ -113,14 +113,14 @@ func TestSymptomsDoNotAskForTheUserDuringAutomaticRecovery(t *testing.T) {
 			operation: opRollingRestart,
 			gate:      observe.GateSettled,
 			members:   one,
-			want:      "OtherOperation",
+			want:      "NoOtherOperation",
 		},
 		"damage": {
 			plan:      repaired,
 			operation: damage.Operation,
 			gate:      damage.GateRepaired,
 			members:   one,
-			want:      "OtherOperation",
+			want:      "NoOtherOperation",
 		},
 		"another's repair": {
 			plan:      covered,

@@ -20,10 +20,10 @@ import (
 
 // removalLeads reports whether Progressing describes a removal. One that has not begun yields to a restart in progress.
 func removalLeads(r Report) bool {
-	if r.Removal == nil || r.Removal.Server == "" || r.Removal.Wait.Gate == step.GateQueued {
+	if r.Removal == nil || r.Removal.Server == "" || r.Removal.Wait.Gate == step.GateTurn {
 		return false
 	}
-	if r.Removal.Wait.Gate == removal.GateConnected && removal.Active(r.Removal.Journal) == nil {
+	if r.Removal.Wait.Gate == removal.GateConnected && observe.ActiveRemoval(r.Removal.Journal) == nil {
 		return !isRolling(r) // the restarts may add the system user
 	}
 	restarting := isRolling(r) && r.Rollout.Journal.Current != ""
@@ -45,7 +45,7 @@ func removalWaits(r Report, yieldsTo string, now time.Time) []wait.Wait {
 	if isReplacement(r) {
 		operation.Name = opReplacement
 	}
-	if entry := removal.Active(r.Removal.Journal); entry != nil {
+	if entry := observe.ActiveRemoval(r.Removal.Journal); entry != nil {
 		operation.Step += " " + string(entry.Phase)
 	}
 
@@ -70,7 +70,7 @@ func removing(r Report, waits common.Waits) metav1.Condition {
 	}
 
 	message := fmt.Sprintf("before %s %s", verb, plan.Server)
-	if entry := removal.Active(plan.Journal); entry != nil {
+	if entry := observe.ActiveRemoval(plan.Journal); entry != nil {
 		message = fmt.Sprintf("%s %s (%s)", verb, entry.Name, entry.Phase)
 		if len(entry.LostStreams) > 0 {
 			message += ", which loses the messages of " + msgfmt.Within(entry.LostStreams, maxStreamBytes)
@@ -102,7 +102,7 @@ func removing(r Report, waits common.Waits) metav1.Condition {
 func deferredRestarts(r Report) []wait.Remedy {
 	names := slices.Sorted(maps.Keys(r.Restarts))
 	names = slices.DeleteFunc(names, func(name string) bool { return name == r.Removal.Server })
-	if r.Removal.Wait.Gate != removal.GatePlaced || removal.Active(r.Removal.Journal) == nil || len(names) == 0 {
+	if r.Removal.Wait.Gate != removal.GatePlaced || observe.ActiveRemoval(r.Removal.Journal) == nil || len(names) == 0 {
 		return nil
 	}
 

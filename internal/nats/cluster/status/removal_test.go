@@ -65,7 +65,7 @@ func TestChangesDoNotAskForARepairWhileOneIsRequested(t *testing.T) {
 	} {
 		for want, repair := range map[string]*v1beta1.RepairStatus{
 			"ReplicasRepaired": nil,
-			"OtherOperation":   {Server: "demo-1"},
+			"NoOtherOperation": {Server: "demo-1"},
 		} {
 			next := Build(healthy(), now)
 			next.Repair = repair

@@ -11,7 +11,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/stuckrestart"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -110,7 +109,7 @@ func clearWriteError(r Report, server string) wait.Remedy {
 
 // isLost reports whether the server's Node is gone, or the user has given up its volume.
 func isLost(r Report, server string) bool {
-	return removal.IsGivenUp(r.Cluster, server) || (r.Recovery != nil && slices.Contains(r.Recovery.Gone, server))
+	return observe.IsGivenUp(r.Cluster, server) || (r.Recovery != nil && slices.Contains(r.Recovery.Gone, server))
 }
 
 // absentPeers returns the other servers that do not count for a quorum now, or are about to stop.

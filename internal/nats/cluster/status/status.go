@@ -25,10 +25,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/credentialrestart"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/recovery"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
@@ -99,7 +99,7 @@ type Report struct {
 	Resolved links.Resolved
 	// Withdrawal describes the leaf remotes that have no grant.
 	Withdrawal leafrevocation.Result
-	// PodMonitor is the PodMonitorReady condition, or nil.
+	// PodMonitor is the MonitoringReady condition, or nil.
 	PodMonitor *metav1.Condition
 	// Inventory lists the optional objects. nil preserves status.inventory.
 	Inventory *[]string
@@ -415,7 +415,7 @@ func (r Report) busy(now time.Time) bool {
 	case r.Withdrawal.Open.Blocks() || len(r.Accounts.Pending) > 0:
 		return true
 	case r.Removal != nil:
-		active := removal.Active(r.Removal.Journal)
+		active := observe.ActiveRemoval(r.Removal.Journal)
 		advancing := active != nil && active.Phase != v1beta1.RemovalRejoining && recent(active.Since)
 		isNew := func(scan v1beta1.RemovalScan) bool { return now.Sub(scan.Since.Time) < step.WhenUnsettled }
 		return !r.Removal.Wait.Blocks() || advancing || slices.ContainsFunc(r.Removal.Scans.Servers, isNew)

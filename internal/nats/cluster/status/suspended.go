@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
@@ -31,7 +31,7 @@ func previewSuspension(r Report) preview.Steps {
 	steps.Note(preview.Unknown, cmp.Or(wait.Describe(r.Failure), r.Servers.Why()))
 	steps = append(steps, previewCredentials(r)...)
 
-	lost := rollout.ShutdownLoss(r.snapshot())
+	lost := disruption.ShutdownLoss(r.snapshot())
 	steps.Add(preview.Caution, "lost if you stop all servers", lost.Phrases()...)
 	return steps
 }

@@ -149,7 +149,7 @@ func queueBehindRepair(w wait.Wait) wait.Wait {
 		return w
 	}
 
-	queued := step.GateQueued.Closed("waiting for the repair")
+	queued := step.GateTurn.Closed("waiting for the repair")
 	queued.Operation = w.Operation
 	return queued
 }
@@ -161,7 +161,7 @@ func queue(w wait.Wait, yieldsTo string) wait.Wait {
 	if yieldsTo == "" || !canEnd {
 		return w
 	}
-	return step.GateQueued.Closed("waiting for " + yieldsTo)
+	return step.GateTurn.Closed("waiting for " + yieldsTo)
 }
 
 // gateStarted waits for each new server to start and to answer the controller.

@@ -166,7 +166,7 @@ func TestReplacementResolvesRefusalsWithoutStalling(t *testing.T) {
 			r.Removal = &removal.Plan{Server: "demo-2"}
 			r.Rollout = new(closed(0, rollout.GateEvacuated.Closed("a")))
 		}),
-		want: "Replacement/NextStep RollingRestart/OtherOperation",
+		want: "Replacement/NextStep RollingRestart/NoOtherOperation",
 	})
 }
 

@@ -62,7 +62,7 @@ func (e Env) Apply(ctx context.Context, cluster *v1beta1.NatsCluster, object cli
 	return err
 }
 
-// Claim takes back a live Secret of the cluster, and returns an *apply.ForeignError if it belongs to something else. A
+// Claim reclaims a live Secret of the cluster, and returns an *apply.ForeignError if it belongs to something else. A
 // dry run only checks that.
 func (e Env) Claim(ctx context.Context, cluster *v1beta1.NatsCluster, live *corev1.Secret) error {
 	var err error

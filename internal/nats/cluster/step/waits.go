@@ -12,7 +12,7 @@ var (
 	GateSupported = wait.Gate{Name: "SpecValid", Reason: v1beta1.ReasonInvalidSpec}
 	// GateGranted waits for a NatsReferenceGrant that admits a reference of a NatsCluster.
 	GateGranted = wait.Gate{
-		Name:     "ClusterReferenceGranted",
+		Name:     "ReferencePermitted",
 		Patience: wait.Brief,
 		Reason:   v1beta1.ReasonReferenceNotPermitted,
 	}
@@ -30,10 +30,13 @@ var (
 	// GatePaused waits for spec.rollout.paused to be set to false.
 	GatePaused = wait.Gate{Name: "RolloutResumed", Reason: v1beta1.ReasonRolloutPaused}
 	// GateResumed waits for the user to unset spec.maintenance.suspended of the NatsCluster.
-	GateResumed = wait.Gate{Name: "ClusterResumed", Reason: v1beta1.ReasonMaintenanceSuspended}
-	// GateQueued waits for another operation of the NatsCluster, which has its own waits.
-	GateQueued = wait.Gate{Name: "OtherOperation", Patience: wait.Delegated}
+	GateResumed = wait.Gate{Name: "Resumed", Reason: v1beta1.ReasonMaintenanceSuspended}
+	// GateTurn waits for another operation of the NatsCluster, which has its own waits.
+	GateTurn = wait.Gate{Name: "NoOtherOperation", Patience: wait.Delegated}
 )
+
+// StartEmpty is the way out of a check on retained PVCs that keeps their data.
+var StartEmpty = wait.Do("To start without that data, give the NatsCluster another name")
 
 // Block ends the reconcile if any gate is closed.
 func Block(waits ...wait.Wait) outcome.Outcome {

@@ -27,7 +27,7 @@ import (
 type Result struct {
 	// Inventory is the new status.inventory, or nil to keep it.
 	Inventory *[]string
-	// PodMonitor is the PodMonitorReady condition, or nil.
+	// PodMonitor is the MonitoringReady condition, or nil.
 	PodMonitor *metav1.Condition
 	// Certificates is the argument of Run, with what cert-manager still has to issue.
 	Certificates certificates.Result

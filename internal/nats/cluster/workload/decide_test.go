@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
 
 const (
@@ -701,7 +702,7 @@ func TestPreservePVCTemplates(t *testing.T) {
 	for i := range 4 {
 		out.Servers = append(out.Servers, render.Server{Name: render.ServerName("demo", i), StatefulSet: marked("A")})
 	}
-	PreservePVCTemplates(out, observe.Servers{
+	storage.PreservePVCTemplates(out, observe.Servers{
 		{Name: "demo-0", StatefulSet: marked("")}, {Name: "demo-1", StatefulSet: marked("A")},
 		{Name: "demo-2", StatefulSet: &appsv1.StatefulSet{}},
 	})

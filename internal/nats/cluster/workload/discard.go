@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
 
 // discardable returns the next object to delete for each server that has no data and must be created again. The
@@ -31,8 +32,8 @@ func (in Input) discardable(servers observe.Servers) []client.Object {
 // needsRecreation reports whether the server has never served and differs from the spec in a way that a rolling restart
 // cannot change.
 func (in Input) needsRecreation(server observe.Server) bool {
-	if PVCTemplateChanged(in.Rendered, server) {
-		return in.NeverReady || lacksVolume(server)
+	if storage.PVCTemplateChanged(in.Rendered, server) {
+		return in.NeverReady || storage.LacksVolume(server)
 	}
 	if !in.NeverReady {
 		return false
@@ -55,11 +56,6 @@ func (in Input) staleObject(server observe.Server) client.Object {
 		return server.ConfigMap
 	}
 	return nil
-}
-
-// lacksVolume reports whether the server's PVC is unbound or cannot be created.
-func lacksVolume(server observe.Server) bool {
-	return server.PVCUnbound() || (server.PVC == nil && server.PodRefused())
 }
 
 // restoresData reports whether an unbound PVC is waiting for a snapshot, a clone or an existing volume.

@@ -22,9 +22,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
 
 // Input is the observed state that Decide uses.
@@ -69,7 +69,7 @@ type Input struct {
 func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Output) Input {
 	cluster := snap.Cluster
 	const surplusServer = "" // stands for any server that the spec does not plan
-	cannotRemove := removal.WhyUnsupported(cluster, surplusServer)
+	cannotRemove := render.WhyNotRemovable(cluster, surplusServer)
 
 	in := Input{
 		Rendered:         rendered,
@@ -77,8 +77,8 @@ func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Out
 		Servers:          snap.Servers,
 		NeverReady:       snap.NeverReady(),
 		Deleting:         snap.ServerInPhase(v1beta1.RemovalDeleting),
-		CannotRemove:     cmp.Or(cannotRemove, removal.DescribeNoSystemUser(rendered.NoSystemUser)),
-		CannotReplace:    removal.WhyNotReplaceable(cluster, rendered),
+		CannotRemove:     cmp.Or(cannotRemove, render.DescribeNoSystemUser(rendered.NoSystemUser)),
+		CannotReplace:    render.WhyNotReplaceable(cluster, rendered),
 		Routes:           render.MountedRoutesSecret(cluster),
 		Created:          cluster.CreationTimestamp.Time,
 		MetaPeers:        snap.Settled.MetaPeers,
@@ -172,7 +172,7 @@ func Render(snap observe.Snapshot, in render.Input, certs certificates.Result) (
 		return nil, step.Fail(snap.Cluster, err)
 	}
 
-	PreservePVCTemplates(out, snap.Known())
+	storage.PreservePVCTemplates(out, snap.Known())
 	addStoreChecks(out, snap.Known(), in.StoreCheckImage)
 	for _, wanted := range out.Servers {
 		server := snap.Known().Get(wanted.Name)

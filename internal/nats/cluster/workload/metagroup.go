@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/links"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -23,7 +24,7 @@ import (
 type Supercluster struct {
 	// Namespace, Name and UID identify this NatsCluster.
 	Namespace, Name, UID string
-	// Consent is the value of the force-meta-group-change annotation.
+	// Consent is the value of the accept-meta-group-change annotation.
 	Consent string
 	// Neighbors holds the other NatsClusters in the namespace that have a gateway, by name. Other namespaces are
 	// ignored, because their owners could imitate a member.
@@ -32,13 +33,24 @@ type Supercluster struct {
 	Connected []string
 	// Replies has what the servers of each member reported through the system account. It is set only while a
 	// server of this cluster is missing.
-	Replies map[string]Member
+	Replies map[string]links.Member
 }
 
-// Member summarizes the replies of another member's servers.
-type Member struct {
-	// JetStream is true if any of them has JetStream, and MetaGroup if any has been in a meta group or is still starting.
-	JetStream, MetaGroup bool
+// NewSupercluster returns what is known about the other members of the cluster's supercluster.
+func NewSupercluster(cluster *v1beta1.NatsCluster, resolved links.Resolved, observed links.Observation) Supercluster {
+	s := Supercluster{
+		Name:      cluster.Name,
+		UID:       string(cluster.UID),
+		Neighbors: resolved.Neighbors,
+		Replies:   observed.Members,
+		Namespace: cluster.Namespace,
+		Consent:   cluster.Annotations[v1beta1.AnnotationAcceptMetaGroupChange],
+	}
+
+	for _, reply := range observed.Gateways {
+		s.Connected = slices.AppendSeq(s.Connected, maps.Keys(reply.Outbound))
+	}
+	return s
 }
 
 // gatewayConfig is the part of the gateway configuration that determines which clusters the servers connect to.
@@ -116,7 +128,7 @@ func neighborState(cluster *v1beta1.NatsCluster) memberState {
 	case !ptr.Deref(cluster.Status.NeverReady, false):
 		return memberEstablished
 	case ptr.Deref(cluster.Status.RetainedData, false) ||
-		strings.Contains(cluster.Annotations[v1beta1.AnnotationForceMetaGroupChange], "join:"):
+		strings.Contains(cluster.Annotations[v1beta1.AnnotationAcceptMetaGroupChange], "join:"):
 		return memberUnknown // it may be starting on retained PVCs
 	}
 	return memberNew
@@ -127,7 +139,7 @@ var gateOneMetaGroup = wait.Gate{Name: "SingleMetaGroup", Reason: v1beta1.Reason
 
 // allow returns the consent to the action for every target.
 func (s Supercluster) allow(action string, targets ...string) consent.Consent {
-	const key = v1beta1.AnnotationForceMetaGroupChange
+	const key = v1beta1.AnnotationAcceptMetaGroupChange
 	return consent.Consent{
 		On:    consent.Object(v1beta1.KindNatsCluster, s.Namespace, s.Name, map[string]string{key: s.Consent}),
 		Key:   key,

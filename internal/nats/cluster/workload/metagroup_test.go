@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/links"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
@@ -194,9 +195,9 @@ func core(name string) *v1beta1.NatsCluster {
 
 // replying records the replies of members that have JetStream. Those named in established have a meta group.
 func replying(in Input, members, established string) Input {
-	in.Supercluster.Replies = map[string]Member{}
+	in.Supercluster.Replies = map[string]links.Member{}
 	for name := range strings.FieldsSeq(members) {
-		in.Supercluster.Replies[name] = Member{JetStream: true, MetaGroup: name == established}
+		in.Supercluster.Replies[name] = links.Member{JetStream: true, MetaGroup: name == established}
 	}
 	return in
 }
@@ -261,7 +262,7 @@ func TestMemberStartsWithOneServer(t *testing.T) {
 	recreated := Input{NeverReady: true, Created: time.Unix(1, 0)}
 	allNew := replying(fresh, "a south west", "")
 	restored := neighbor("x", "")
-	restored.Annotations = map[string]string{v1beta1.AnnotationForceMetaGroupChange: "join:demo"}
+	restored.Annotations = map[string]string{v1beta1.AnnotationAcceptMetaGroupChange: "join:demo"}
 
 	first := func() observe.Servers { return observe.Servers{server(0)} }
 	kept := func() observe.Servers {

@@ -93,7 +93,7 @@ func (i *inventory) ensurePodMonitor(ctx context.Context, into *Result) error {
 	}
 
 	condition := &metav1.Condition{
-		Type:    v1beta1.ConditionPodMonitorReady,
+		Type:    v1beta1.ConditionMonitoringReady,
 		Status:  metav1.ConditionTrue,
 		Reason:  v1beta1.ReasonPodMonitorApplied,
 		Message: "The PodMonitor is up to date.",

@@ -19,10 +19,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
-
-// StartEmpty is the way out of a check on retained PVCs that keeps their data.
-var StartEmpty = wait.Do("To start without that data, give the NatsCluster another name")
 
 // foreignPVCs returns the PVCs that a new server would start on but that are not the cluster's. When the whole cluster
 // is created on existing PVCs, those of additional servers count too, because its quorum may depend on them.
@@ -115,9 +113,9 @@ func checkSystemAccount(in Input, servers observe.Servers) wait.Wait {
 // otherWays returns what else a user can do about a volume of the given system account.
 func otherWays(account string) []wait.Remedy {
 	if !nkeys.IsValidPublicAccountKey(account) {
-		return []wait.Remedy{StartEmpty}
+		return []wait.Remedy{step.StartEmpty}
 	}
-	return []wait.Remedy{StartEmpty, wait.Do("If the seeds were not restored, first delete the NatsOperator, its " +
+	return []wait.Remedy{step.StartEmpty, wait.Do("If the seeds were not restored, first delete the NatsOperator, its " +
 		"accounts and users, and their new seed and records Secrets, because an identity cannot change. Then restore the " +
 		"old Secrets and apply the manifests again").Discarding(loss.Whole("the new seeds of", "the NatsOperator"))}
 }
@@ -164,17 +162,17 @@ func checkRetainedPVCs(in Input, servers observe.Servers) wait.Wait {
 		}
 		if len(templates) == 0 {
 			return gateReplaceable.Closedf("Retained PVC %s may have streams, but the servers would not use it",
-				server.PVC.Name).With(wait.EditSpec("Set spec.jetstream.volumeClaimTemplate"), StartEmpty)
+				server.PVC.Name).With(wait.EditSpec("Set spec.jetstream.volumeClaimTemplate"), step.StartEmpty)
 		}
 
 		hasClass := server.PVC.Spec.StorageClassName
 		wantsClass := templates[0].Spec.StorageClassName
 		isUnchanged := ptr.Equal(wantsClass, apply.RequestedClaim(*server.PVC).Spec.StorageClassName)
 		differs := hasClass != nil && wantsClass != nil && *hasClass != *wantsClass
-		if differs && !isUnchanged && !isRecordedEquivalent(server.PVC, wantsClass) {
+		if differs && !isUnchanged && !storage.IsRecordedEquivalent(server.PVC, wantsClass) {
 			return gateReplaceable.Closedf("Retained PVC %s has StorageClass %q, but spec.jetstream.volumeClaimTemplate "+
 				"requests %q", server.PVC.Name, *hasClass, *wantsClass).With(
-				wait.EditSpec("Set the template to the PVC's StorageClass"), StartEmpty)
+				wait.EditSpec("Set the template to the PVC's StorageClass"), step.StartEmpty)
 		}
 	}
 	return wait.Wait{}

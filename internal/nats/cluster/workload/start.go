@@ -7,7 +7,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
@@ -42,7 +41,7 @@ func StartScaled(ctx context.Context, env step.Env, snap observe.Snapshot) ([]st
 // mustStayDown reports whether the server's data was given up, or the server has left the meta group.
 func mustStayDown(snap observe.Snapshot, server string) bool {
 	hasLeft := snap.ServerInPhase(v1beta1.RemovalRemoved, v1beta1.RemovalDeleting) == server
-	return hasLeft || removal.IsGivenUp(snap.Cluster, server)
+	return hasLeft || observe.IsGivenUp(snap.Cluster, server)
 }
 
 func start(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, server observe.Server) error {

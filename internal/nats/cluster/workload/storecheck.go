@@ -7,8 +7,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 )
 
 // addStoreChecks makes servers check their PVCs before they start.

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 )
 
 func TestStoreCheckRestartsNoServer(t *testing.T) {

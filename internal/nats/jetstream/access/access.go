@@ -24,7 +24,9 @@ import (
 )
 
 // gateConnection waits for the NatsConnection that a resource refers to.
-var gateConnection = wait.Gate{Name: v1beta1.ReasonConnectionNotFound, Patience: resource.Patience}
+var gateConnection = wait.Gate{
+	Name: "ConnectionFound", Patience: resource.Patience, Reason: v1beta1.ReasonConnectionNotFound,
+}
 
 // A Connector gives resources their connections.
 type Connector struct {

@@ -21,7 +21,7 @@ import (
 )
 
 // GateIntact waits for the repair of a stream whose replicas differ, before any of them is moved or removed.
-var GateIntact = wait.Gate{Name: v1beta1.ReasonStreamDamaged, Patience: wait.Brief}
+var GateIntact = wait.Gate{Name: "StreamIntact", Patience: wait.Brief, Reason: v1beta1.ReasonStreamDamaged}
 
 // AskForRepair is the remedy for GateIntact.
 var AskForRepair = wait.Do("Have the owner of the NatsCluster repair it, as the status of that resource describes")

@@ -23,9 +23,9 @@ import (
 
 var (
 	// gateRead waits for a stream's leader to read every message, before other replicas are removed.
-	gateRead = wait.Gate{Name: "ReadingStream", Patience: wait.Measured}
-	// gateUnread waits for another attempt after the check of a stream has failed, or has had no clear result.
-	gateUnread = wait.Gate{Name: "StreamUnchecked", Patience: wait.Brief}
+	gateRead = wait.Gate{Name: "StreamRead", Patience: wait.Measured, Reason: "ReadingStream"}
+	// gateChecked waits for another attempt after the check of a stream has failed, or has had no clear result.
+	gateChecked = wait.Gate{Name: "StreamChecked", Patience: wait.Brief, Reason: "StreamUnchecked"}
 )
 
 const (
@@ -84,10 +84,10 @@ func (c Connector) checkLeader(ctx context.Context, r managed.Resource, leader s
 		gate = GateIntact
 		advice = "Move the leader to another replica, and check the NatsCluster's status"
 	case errors.Is(found.err, jsapi.ErrInconclusive):
-		gate = gateUnread
+		gate = gateChecked
 		advice = "Stop the stream's clients, and move the leader to a server that has not been checked"
 	default:
-		return gateUnread.If(found.err != nil, cause).
+		return gateChecked.If(found.err != nil, cause).
 			With(wait.Do("Check that the resource's NATS user may take snapshots"))
 	}
 

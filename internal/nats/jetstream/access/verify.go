@@ -19,9 +19,9 @@ import (
 
 var (
 	// gateScanned waits for the scans of all replicas of a stream, before any of them is moved or removed.
-	gateScanned = wait.Gate{Name: "VerifyingReplicas", Patience: wait.Measured}
+	gateScanned = wait.Gate{Name: "ReplicasVerified", Patience: wait.Measured, Reason: "VerifyingReplicas"}
 	// gateScanTurn waits for the scans of other streams, which come first.
-	gateScanTurn = wait.Gate{Name: "VerifyingReplicas", Patience: wait.Delegated}
+	gateScanTurn = wait.Gate{Name: "ReplicasVerified", Patience: wait.Delegated, Reason: "VerifyingReplicas"}
 )
 
 // EventUnverified is the reason of the event for a removal that proceeds although not all replicas were verified.
@@ -61,7 +61,7 @@ func (c Connector) VerifyRemoval(ctx context.Context, r Removal) (w wait.Wait, u
 func (r Removal) decide(scan func() streamscan.Result, read func() wait.Wait) (w wait.Wait, unverified string) {
 	overrides := r.overrides()
 	if slices.ContainsFunc(overrides, consent.Consent.Given) {
-		return wait.Wait{}, "the annotation " + natsv1beta1.AnnotationForceUnverified + " skips the check"
+		return wait.Wait{}, "the annotation " + natsv1beta1.AnnotationAcceptUnverifiedReplicas + " skips the check"
 	}
 
 	result := scan()
@@ -74,7 +74,7 @@ func (r Removal) decide(scan func() streamscan.Result, read func() wait.Wait) (w
 		w = GateIntact.Closedf("Stream %s did not pass the verification: %s.", r.Stream.Name, result.Cause).
 			With(r.damageRemedy(result))
 	case streamscan.Failed:
-		w = gateUnread.Closedf("Cannot verify stream %s: %s.", r.Stream.Name, result.Cause).With(
+		w = gateChecked.Closedf("Cannot verify stream %s: %s.", r.Stream.Name, result.Cause).With(
 			wait.Do("Check the servers, and that the JetStream controller can reach their Pods. It will retry"))
 	case streamscan.Unverifiable:
 		w = r.takePrecautions(result, read)
@@ -102,7 +102,7 @@ func (r Removal) scanning(state string, m wait.Measure) wait.Wait {
 func (r Removal) takePrecautions(result streamscan.Result, read func() wait.Wait) wait.Wait {
 	switch {
 	case len(result.Preferred) > 0 && !slices.Contains(result.Preferred, r.Leader):
-		return gateUnread.Closedf("Cannot verify the leader of stream %s: %s.", r.Stream.Name, result.Cause).With(
+		return gateChecked.Closedf("Cannot verify the leader of stream %s: %s.", r.Stream.Name, result.Cause).With(
 			wait.Do("As a user of its account, move the leader to a replica that has passed",
 				"nats", "stream", "cluster", "step-down", "--preferred", result.Preferred[0], "--", r.Stream.Name))
 	case r.Owner != nil && r.isReplicated():
@@ -129,7 +129,7 @@ func (r Removal) overrides() (all []consent.Consent) {
 	add := func(on client.Object, token string) {
 		all = append(all, consent.Consent{
 			On:    on,
-			Key:   natsv1beta1.AnnotationForceUnverified,
+			Key:   natsv1beta1.AnnotationAcceptUnverifiedReplicas,
 			Token: token,
 			Loss:  loss.Loss{loss.Unknown("stream", r.Stream.Name, "message")},
 		})

@@ -64,7 +64,7 @@ func TestRemediesKeepTheBestReplica(t *testing.T) {
 		w, _ := r.decide(func() streamscan.Result { return tc.result }, nil)
 
 		got := fmt.Sprint(w.Remedies)
-		offersOverride := strings.Contains(got, natsv1beta1.AnnotationForceUnverified)
+		offersOverride := strings.Contains(got, natsv1beta1.AnnotationAcceptUnverifiedReplicas)
 		if w.Blocks() != (tc.advice != "") {
 			t.Errorf("%s: w.Blocks() = %t, want %t; w = %+v", name, w.Blocks(), tc.advice != "", w)
 		}
@@ -79,7 +79,7 @@ func TestRemediesKeepTheBestReplica(t *testing.T) {
 
 func TestRemovalNeedsTheBestPossibleCheck(t *testing.T) {
 	forced := func(uid types.UID, token string) metav1.ObjectMeta {
-		annotations := map[string]string{natsv1beta1.AnnotationForceUnverified: token}
+		annotations := map[string]string{natsv1beta1.AnnotationAcceptUnverifiedReplicas: token}
 		return metav1.ObjectMeta{UID: uid, Generation: 2, Annotations: annotations}
 	}
 
@@ -107,11 +107,11 @@ func TestRemovalNeedsTheBestPossibleCheck(t *testing.T) {
 		"verified":                  {change: owner(""), verdict: streamscan.Verified, want: open},
 		"pending":                   {change: owner(""), verdict: streamscan.Pending, want: gateScanTurn},
 		"damaged":                   {change: owner(""), verdict: streamscan.Damaged, want: GateIntact},
-		"failed":                    {change: owner(""), verdict: streamscan.Failed, want: gateUnread},
+		"failed":                    {change: owner(""), verdict: streamscan.Failed, want: gateChecked},
 		"unverifiable":              {change: owner(""), verdict: streamscan.Unverifiable, want: gateRead},
-		"failed, one replica":       {change: single, verdict: streamscan.Failed, want: gateUnread},
+		"failed, one replica":       {change: single, verdict: streamscan.Failed, want: gateChecked},
 		"unverifiable, one replica": {change: single, verdict: streamscan.Unverifiable, want: open},
-		"failed, no owner":          {change: evacuation(""), verdict: streamscan.Failed, want: gateUnread},
+		"failed, no owner":          {change: evacuation(""), verdict: streamscan.Failed, want: gateChecked},
 		"unverifiable, no owner":    {change: evacuation(""), verdict: streamscan.Unverifiable, want: open},
 		"balancer, no owner":        {change: func(*Removal) {}, verdict: streamscan.Damaged, want: GateIntact},
 		"forced":                    {change: owner("s:2"), verdict: streamscan.Damaged, want: open},

@@ -111,7 +111,7 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 		if next.Adopts {
 			steps.Note(preview.Adopt, s.Title())
 		} else if next.Reclaims {
-			steps.Note(preview.Adopt, s.Title()+" is taken back from an earlier resource of this name")
+			steps.Note(preview.Adopt, s.Title()+" is reclaimed from an earlier resource of this name")
 		}
 		steps.Note(preview.Keep, next.Kept)
 		if changed := config.Diff(state.Current.Config.OwnedBy(next.Desired.Owner()), next.Desired); len(changed) > 0 {

@@ -46,7 +46,9 @@ const (
 )
 
 // gateReconfigured waits for the servers to finish moving or scaling a stream before its next change.
-var gateReconfigured = wait.Gate{Name: v1beta1.ReasonReconfiguring, Patience: wait.Measured}
+var gateReconfigured = wait.Gate{
+	Name: "StreamReconfigured", Patience: wait.Measured, Reason: v1beta1.ReasonReconfiguring,
+}
 
 // reconfiguring returns the problem of a change that waits for an earlier one.
 func (s *session) reconfiguring() *resource.Problem {

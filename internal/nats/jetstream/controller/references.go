@@ -21,10 +21,10 @@ import (
 
 var (
 	// gateStream waits for a consumer's NatsStream, or its stream on the server, to exist.
-	gateStream = wait.Gate{Name: v1beta1.ReasonStreamNotFound, Patience: resource.Patience}
+	gateStream = wait.Gate{Name: "StreamFound", Patience: resource.Patience, Reason: v1beta1.ReasonStreamNotFound}
 	// gateStreamChange waits for the servers to finish moving or scaling a consumer's stream.
 	gateStreamChange = wait.Gate{
-		Name:     "StreamOperation",
+		Name:     "NoStreamOperation",
 		Patience: wait.Delegated,
 		Reason:   v1beta1.ReasonStreamNotReady,
 	}
@@ -158,12 +158,12 @@ func ownedKeys(r managed.Resource, server v1beta1.ServerStatus) []string {
 	return keys
 }
 
-// successorKey finds a recreated resource that has not taken back its object yet. It ignores the owner ID.
+// successorKey finds a recreated resource that has not reclaimed its object yet. It ignores the owner ID.
 func successorKey(i owner.Identity, object string) string {
 	return "successor/" + i.Kind + "/" + i.Namespace + "/" + i.Name + "/" + object
 }
 
-// ownerExists reports whether a resource of any kind owns the named object, or is about to take it back.
+// ownerExists reports whether a resource of any kind owns the named object, or is about to reclaim it.
 func (s *session) ownerExists(ctx context.Context, name string, seen observation) (bool, error) {
 	if seen.marker.UID == s.UID() || seen.marker.Identity == s.identity.String() {
 		return seen.marker.UID == s.UID(), nil

@@ -67,7 +67,7 @@ func eventRules(previous, next []metav1.Condition) events.Rules {
 		v1beta1.ReasonStreamNotFound, v1beta1.ReasonDataLossSuspected, v1beta1.ReasonNotFound,
 		v1beta1.ReasonReconcileFailed, v1beta1.ReasonDriftCorrected, v1beta1.ReasonWouldDiscard, v1beta1.ReasonDisplaced,
 		v1beta1.ReasonConflict, v1beta1.ReasonValuesKept, v1beta1.ReasonUnsupportedByServer,
-		owner.ReasonHeldByOtherCluster,
+		owner.ReasonOwnedByOtherCluster,
 	}, outages, quotaWarnings, terminalReasons)}
 }
 

@@ -188,7 +188,7 @@ func (s *session) repair(ctx context.Context, next lifecycle.Step) {
 // announce reports an update. changed names its fields, and remarked is true if the object had no marker.
 func (s *session) announce(next lifecycle.Step, changed string, remarked bool) {
 	if next.Reclaims {
-		s.Events.Action(s.Object, nil, "Reclaimed", "Adopt", fmt.Sprintf("Took back %s.", s.Title()))
+		s.Events.Action(s.Object, nil, "Reclaimed", "Adopt", fmt.Sprintf("Reclaimed %s.", s.Title()))
 	} else if changed == "" && remarked {
 		changed = "the ownership marker"
 	}

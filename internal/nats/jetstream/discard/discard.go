@@ -60,7 +60,7 @@ func overMaxMessages(s *jsapi.Info, desired config.Config) bound {
 }
 
 func overMaxBytes(s *jsapi.Info, desired config.Config) bound {
-	return allIf(s.State.Bytes > desired.Int("max_bytes"), s, upperBound)
+	return allIf(s.State.Bytes > desired.Int("max_bytes"), s, false /* exact */)
 }
 
 func overMaxAge(s *jsapi.Info, desired config.Config) bound {
@@ -82,13 +82,10 @@ func withoutInterest(s *jsapi.Info, _ config.Config) bound {
 }
 
 func keptForConsumers(s *jsapi.Info, desired config.Config) bound {
-	return allIf(isInterest(desired) && s.State.Consumers > 0, s, upperBound)
+	return allIf(isInterest(desired) && s.State.Consumers > 0, s, false /* exact */)
 }
 
 func anyMessage(s *jsapi.Info, _ config.Config) bound { return bound{count: s.State.Messages} }
-
-// upperBound tells allIf that fewer than all messages may be removed.
-const upperBound = false
 
 // allIf returns all messages of an affected stream, and otherwise none.
 func allIf(affected bool, stream *jsapi.Info, exact bool) bound {

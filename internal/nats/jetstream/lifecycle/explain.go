@@ -25,8 +25,8 @@ func (s State) explain(in Input, reason string, declared config.Config) *resourc
 		return s.explainLoss(in)
 	case v1beta1.ReasonDisplaced:
 		return resource.Stalled(v1beta1.ReasonDisplaced, "%s", s.Identity.DisplacedCause(s.Title())).
-			With(owner.Reclaim(s.Object, printable(cmp.Or(in.holder(), in.UID))).Remedy("To take it back, run"))
-	case owner.ReasonHeldByOtherCluster:
+			With(owner.Reclaim(s.Object, printable(cmp.Or(in.holder(), in.UID))).Remedy("To reclaim it, run"))
+	case owner.ReasonOwnedByOtherCluster:
 		return resource.Blocked(s.Site.Refusal(s.Title(), s.Current.Config.Owner().Cluster))
 	case v1beta1.ReasonNotFound:
 		return resource.Waiting(v1beta1.ReasonNotFound, "The %s does not exist.", s.Title()).
@@ -96,7 +96,7 @@ func (s State) explainOwner(object *Object) *resource.Problem {
 	if !object.OwnerExists {
 		return resource.Stalled(v1beta1.ReasonOwnedByOther, "The %s belongs to %s, which can be in another Kubernetes "+
 			"cluster.", s.Title(), name).With(owner.Reclaim(s.Object, printable(object.Owner)).
-			Remedy("To take it over, set spec.adoptionPolicy to Adopt and run"))
+			Remedy("To reclaim it, set spec.adoptionPolicy to Adopt and run"))
 	}
 
 	return resource.Stalled(v1beta1.ReasonOwnedByOther, "The %s belongs to %s.", s.Title(), name).

@@ -4,7 +4,7 @@
 // records its owner. After a crash or a lost reply, the next reconcile reads the outcome from the server. With deletion
 // policy Delete, the finalizer is added before that request and removed after the deletion. Only an object that carries
 // the resource's own UID is ever deleted. The marker also has the resource's identity, by which a recreated resource
-// takes the object back.
+// reclaims the object.
 //
 // The JetStream API has no preconditions. If another client replaces an object between the controller's read and its
 // next request, that request applies to the replacement.
@@ -98,7 +98,7 @@ func Decide(in Input) Plan {
 		return Plan{Action: Block, Reason: v1beta1.ReasonDisplaced}
 	}
 	if verdict == owner.Elsewhere {
-		return Plan{Action: Block, Reason: owner.ReasonHeldByOtherCluster}
+		return Plan{Action: Block, Reason: owner.ReasonOwnedByOtherCluster}
 	}
 
 	if in.suspectsLoss() {

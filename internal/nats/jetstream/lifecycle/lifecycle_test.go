@@ -129,8 +129,8 @@ func TestDecide(t *testing.T) {
 			want: block("ExistsUnowned"),
 		},
 
-		"taken back":                 {in: Input{Object: earlier}, want: do(Update)},
-		"taken back under Adopt":     {in: Input{Adoption: adopt, Object: earlier}, want: do(Update)},
+		"reclaimed":                  {in: Input{Object: earlier}, want: do(Update)},
+		"reclaimed under Adopt":      {in: Input{Adoption: adopt, Object: earlier}, want: do(Update)},
 		"both restored":              {in: Input{Status: restored, Object: earlier}, want: do(Update)},
 		"only the resource restored": {in: Input{Status: restored}, want: block("DataLossSuspected")},
 		"displaced": {

@@ -48,7 +48,7 @@ type Step struct {
 	Declared, Desired config.Config
 	// Adopts is true if the step makes the resource the owner of an existing object.
 	Adopts bool
-	// Reclaims is true if the step, or Repair, takes back the object of an earlier incarnation.
+	// Reclaims is true if the step, or Repair, reclaims the object of an earlier incarnation.
 	Reclaims bool
 	// AcceptsLoss is true if the step continues with a stream that NATS has recreated empty.
 	AcceptsLoss bool

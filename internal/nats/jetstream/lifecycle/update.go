@@ -58,7 +58,7 @@ func (s State) update(next Step) (Step, error) {
 	}
 
 	unmirrored, behind := s.checkCaughtUp(next.Desired)
-	if len(unmirrored) > 0 { // the annotation covers the origin's messages, also for a stream that is taken back
+	if len(unmirrored) > 0 { // the annotation covers the origin's messages, also for a stream that is reclaimed
 		effect.Fields = slices.DeleteFunc(effect.Fields, func(field string) bool { return field == "mirror" })
 	}
 	if err := cmp.Or(behind, s.checkConsent(next, effect)); err != nil {
@@ -182,7 +182,7 @@ func (s State) checkCaughtUp(desired config.Config) (loss.Loss, error) {
 }
 
 // resettable returns the declared fields that are reset when they are removed. A backup of an adopting resource has the
-// fields that were filled in, and a restore makes them look like the user's. After taking an object back, a field
+// fields that were filled in, and a restore makes them look like the user's. After reclaiming an object, a field
 // therefore counts only if it was recorded before or the resource changes its value.
 func (s State) resettable(current, declared config.Config) []string {
 	marker := current.Owner()

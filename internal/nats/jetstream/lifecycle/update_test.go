@@ -92,7 +92,7 @@ func TestEvictionNeedsAnExplicitEdit(t *testing.T) {
 
 	_, err := recreated(t, `{"maxMsgs": 10, "discard": "Old"}`, full, 10).Next()
 	if resource.ReasonOf(err) != v1beta1.ReasonWouldDiscard {
-		t.Errorf("taking back with discard Old: %v", err)
+		t.Errorf("reclaiming with discard Old: %v", err)
 	}
 }
 

@@ -153,7 +153,7 @@ func (r Resource) Declared() (config.Config, error) {
 }
 
 // NeedsLateInit reports whether omitted fields are still to be filled in from the server. That happens once, so that
-// the user can remove a field again, and never for an object that was taken back.
+// the user can remove a field again, and never for an object that was reclaimed.
 func (r Resource) NeedsLateInit(marker config.Marker) bool {
 	return r.AdoptionPolicy == v1beta1.AdoptionAdoptOrCreate && r.Status.LastSyncedTime == nil && !marker.Reclaimed
 }

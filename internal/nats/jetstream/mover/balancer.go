@@ -217,7 +217,7 @@ func (b *balancer) advance(ctx context.Context, snapshot *inventory.Snapshot, yi
 			if !access.IsChecking(w) {
 				b.refuse(id, errors.New(wait.Describe(w)), max(failedCheckBackoff, refusalIntervals*b.interval))
 			}
-			return b.hold(w.Gate.Name, w.Cause)
+			return b.hold(w.Gate.ConditionReason(), w.Cause)
 		}
 	}
 
@@ -326,7 +326,7 @@ func (b *balancer) setConditions(reason, message string) {
 		b.setGauge(b.series.pending, count, string(moveKind))
 	}
 	refused := b.checkRefused()
-	moving := gateMoving.If(reason == v1beta1.ReasonMovePending, message)
+	moving := gateMoved.If(reason == v1beta1.ReasonMovePending, message)
 	copies := lists.Filter(b.copies, func(c settled.Copy) bool {
 		return slices.ContainsFunc(b.status.Pending, func(move v1beta1.Move) bool { return move.Stream == c.Group.Stream })
 	})

@@ -26,15 +26,15 @@ import (
 
 var (
 	// gateTags waits for an evacuation whose target tags match no server of its source.
-	gateTags = wait.Gate{Name: v1beta1.ReasonTargetTagsInSource}
+	gateTags = wait.Gate{Name: "TargetOutsideSource", Reason: v1beta1.ReasonTargetTagsInSource}
 	// gateVerified waits for proof that the source of an evacuation stores no streams that it has not loaded.
-	gateVerified = wait.Gate{Name: v1beta1.ReasonSourceUnverified, Patience: resource.Patience}
+	gateVerified = wait.Gate{Name: "SourceVerified", Patience: resource.Patience, Reason: v1beta1.ReasonSourceUnverified}
 	// gateDryRun waits for the removal of an evacuation's spec.dryRun, which may stay for any time.
-	gateDryRun = wait.Gate{Name: v1beta1.ReasonDryRun, Patience: wait.Delegated}
-	// gatePinned waits for the resources that declare the source of an evacuation to declare another NATS cluster.
-	gatePinned = wait.Gate{Name: v1beta1.ReasonPinnedObjects, Patience: wait.Brief}
+	gateDryRun = wait.Gate{Name: "DryRunEnded", Patience: wait.Delegated, Reason: v1beta1.ReasonDryRun}
+	// gateUnpinned waits for the resources that declare the source of an evacuation to declare another NATS cluster.
+	gateUnpinned = wait.Gate{Name: "NoPinnedObjects", Patience: wait.Brief, Reason: v1beta1.ReasonPinnedObjects}
 	// gateOwners waits for the resources of the remaining streams to finish moving or scaling them.
-	gateOwners = wait.Gate{Name: v1beta1.ReasonAwaitingOwners, Patience: wait.Delegated}
+	gateOwners = wait.Gate{Name: "OwnersFinished", Patience: wait.Delegated, Reason: v1beta1.ReasonAwaitingOwners}
 )
 
 const (
@@ -224,7 +224,7 @@ func (e *evacuation) report() metav1.Condition {
 	moved := int(ptr.Deref(e.self.Status.Moved, 0))
 	blocked := e.checkComplete()
 	operation := wait.Operation{Name: "Evacuation", Done: moved, Total: moved + int(e.progress.Remaining)}
-	if blocked.Gate == gateMoving { // each move has its own time
+	if blocked.Gate == gateMoved { // each move has its own time
 		operation.Step = e.self.Status.Requested[0].Stream
 	}
 
@@ -238,7 +238,7 @@ func (e *evacuation) report() metav1.Condition {
 		reason = ready.Reason
 	}
 	if e.checking.Blocks() {
-		reason = e.checking.Gate.Name
+		reason = e.checking.Gate.ConditionReason()
 	}
 	if inFlight > 0 {
 		reason = v1beta1.ReasonMoving
@@ -277,7 +277,7 @@ func (e *evacuation) checkComplete() wait.Wait {
 	case len(e.refused) > 0:
 		return e.checkRefused()
 	case len(e.self.Status.Requested) > 0:
-		moving := gateMoving.Closedf("Moving streams out of NATS cluster %s.", from)
+		moving := gateMoved.Closedf("Moving streams out of NATS cluster %s.", from)
 		requests := lists.Map(e.self.Status.Requested, func(m v1beta1.RequestedMove) *metav1.Time { return m.Time })
 		return measured(moving, e.requestedCopies(), requests).
 			With(wait.Do("Or delete the evacuation, which cancels its moves"))
@@ -292,7 +292,7 @@ func (e *evacuation) checkComplete() wait.Wait {
 		return access.GateIntact.Closedf("The replicas of %s differ, or are not all current.", streamNames(p.Damaged)).
 			With(access.AskForRepair, access.LetFullerLead)
 	case len(p.Pinned) > 0:
-		return gatePinned.Closedf("The resources in status.pinned declare NATS cluster %s.", from).
+		return gateUnpinned.Closedf("The resources in status.pinned declare NATS cluster %s.", from).
 			With(wait.Do("Change their spec.placement.cluster"))
 	default:
 		return gateOwners.Closedf("Waiting for the owners to finish moving or scaling %s.", streamNames(p.Awaited)).

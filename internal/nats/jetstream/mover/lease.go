@@ -69,7 +69,7 @@ func (b *balancer) acquireLease(ctx context.Context) (other string, err error) {
 
 	err = b.Client.Create(ctx, lease)
 	if apierrors.IsAlreadyExists(err) {
-		err = resource.ErrStale
+		err = resource.ErrReadAgain
 	}
 	return "", err
 }

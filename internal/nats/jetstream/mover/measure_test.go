@@ -29,7 +29,7 @@ func TestMovesStallOnlyWhenTheyStandStill(t *testing.T) {
 			requested = start
 		}
 
-		w := measured(gateMoving.Closed("moving"), copies, []*metav1.Time{nil, {Time: requested}})
+		w := measured(gateMoved.Closed("moving"), copies, []*metav1.Time{nil, {Time: requested}})
 		waits = wait.Publish(nil, waits, start.Add(time.Duration(minute)*time.Minute), []wait.Wait{w}, nil)
 		if got, want := wait.NeedsUser(waits), minute >= lastAdvance+10; got != want {
 			t.Fatalf("minute %d: needs the user: %t", minute, got)

@@ -45,12 +45,12 @@ import (
 )
 
 var (
-	// gateMoving waits for the servers to finish the moves that a balancer or evacuation has requested.
-	gateMoving = wait.Gate{Name: v1beta1.ReasonMoving, Patience: wait.Measured}
+	// gateMoved waits for the servers to finish the moves that a balancer or evacuation has requested.
+	gateMoved = wait.Gate{Name: "MovesFinished", Patience: wait.Measured, Reason: v1beta1.ReasonMoving}
 	// gateServers waits for servers that do not reply during a move or evacuation.
-	gateServers = wait.Gate{Name: v1beta1.ReasonServersDown, Patience: resource.Patience}
-	// gateRefused waits for the servers to accept a move that they have refused.
-	gateRefused = wait.Gate{Name: v1beta1.ReasonMoveRefused, Patience: resource.Patience}
+	gateServers = wait.Gate{Name: "ServersReachable", Patience: resource.Patience, Reason: v1beta1.ReasonServersDown}
+	// gateAccepted waits for the servers to accept a move that they have refused.
+	gateAccepted = wait.Gate{Name: "MoveAccepted", Patience: resource.Patience, Reason: v1beta1.ReasonMoveRefused}
 )
 
 const (
@@ -293,7 +293,7 @@ func (p *pass) mover(account string) jsapi.Mover {
 }
 
 // resolveOwners sets the owner of each group. If a client has removed a stream's marker, the creation time or the Raft
-// group identifies the stream. If a recreated resource has not taken its stream back yet, the marker's identity does.
+// group identifies the stream. If a recreated resource has not reclaimed its stream yet, the marker's identity does.
 func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) error {
 	type identity struct{ stream, proof string }
 	owners := map[identity]placement.Owner{}
@@ -373,14 +373,14 @@ func (p *pass) checkRefused() wait.Wait {
 		causes = append(causes, msgfmt.Because(id.String(), r.cause))
 	}
 	slices.Sort(causes)
-	return gateRefused.If(len(causes) > 0, "Cannot move "+msgfmt.Reasons(causes)+". The controller will retry.").
+	return gateAccepted.If(len(causes) > 0, "Cannot move "+msgfmt.Reasons(causes)+". The controller will retry.").
 		With(wait.Do("Check that enough servers have the required tags and free storage"))
 }
 
 // readyUnless returns the Ready condition, which has the given reason and message unless w blocks.
 func readyUnless(w wait.Wait, reason, message string) metav1.Condition {
 	if w.Blocks() {
-		reason, message = w.Gate.Name, wait.Describe(w)
+		reason, message = w.Gate.ConditionReason(), wait.Describe(w)
 	}
 	return condition(v1beta1.ConditionReady, !w.Blocks(), reason, message)
 }

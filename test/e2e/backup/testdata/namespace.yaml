@@ -13,5 +13,5 @@ metadata: {name: nightly, namespace: NAMESPACE}
 spec:
   sources: {identities: true, SOURCE}
   destination:
-    s3: {endpoint: "ENDPOINT", region: garage, bucket: backups, credentialsSecretName: offsite}
-    encryption: {secretName: offsite}
+    s3: {endpoint: "ENDPOINT", region: garage, bucket: backups, credentialsSecretRef: {name: offsite}}
+    encryption: {secretRef: {name: offsite}}

@@ -4,5 +4,5 @@ metadata: {name: manual}
 spec:
   sources: {identities: true, SOURCE}
   destination:
-    s3: {endpoint: "http://offsite.default.svc:3900", region: garage, bucket: backups, credentialsSecretName: offsite}
-    encryption: {secretName: offsite}
+    s3: {endpoint: "http://offsite.default.svc:3900", region: garage, bucket: backups, credentialsSecretRef: {name: offsite}}
+    encryption: {secretRef: {name: offsite}}

@@ -117,7 +117,7 @@ func TestOutageStartsMidRollout(t *testing.T) {
 
 func TestNATSReport(t *testing.T) {
 	process := func(id string, at int64) map[string]server {
-		return map[string]server{"demo-0": {Process: framework.Process{ID: id, Start: time.Unix(at, 0)}, version: "2.15.3"}}
+		return map[string]server{"demo-0": {Process: framework.Process{ID: id, Start: time.Unix(at, 0)}, version: "2.15.4"}}
 	}
 	over := &outage{server: "demo-0", node: "node-1", begin: time.Unix(1, 0), end: time.Unix(61, 0)}
 	good := ledger.Report{OK: true, Changes: []ledger.Change{{Name: "memory", Acknowledged: minimum}}}
@@ -125,7 +125,7 @@ func TestNATSReport(t *testing.T) {
 	few := ledger.Report{OK: true, Changes: []ledger.Change{{Name: "memory", Acknowledged: minimum - 1}}}
 	bad := ledger.Report{Reasons: []string{"1 lost"}, Changes: good.Changes}
 	change := func(before, after map[string]server) *natsChange {
-		return &natsChange{name: "memory", version: "2.15.3", before: before, after: after}
+		return &natsChange{name: "memory", version: "2.15.4", before: before, after: after}
 	}
 	moved := change(process("a", 1), process("b", 2))
 
@@ -137,13 +137,13 @@ func TestNATSReport(t *testing.T) {
 		"good": {report: good, changes: []*natsChange{moved}, want: ""},
 		"a node was lost": {
 			report:  good,
-			changes: []*natsChange{{name: "memory", version: "2.15.3", before: moved.before, after: moved.after, lost: over}},
+			changes: []*natsChange{{name: "memory", version: "2.15.4", before: moved.before, after: moved.after, lost: over}},
 			want:    "",
 		},
 		"no node was lost": {
 			report: good,
 			changes: []*natsChange{
-				{name: "memory", version: "2.15.3", before: moved.before, after: moved.after, lost: &outage{}},
+				{name: "memory", version: "2.15.4", before: moved.before, after: moved.after, lost: &outage{}},
 			},
 			want: "no node was lost",
 		},
@@ -160,7 +160,7 @@ func TestNATSReport(t *testing.T) {
 		"another version": {
 			report:  good,
 			changes: []*natsChange{{name: "memory", version: "2.15.2", before: moved.before, after: moved.after}},
-			want:    "demo-0 runs 2.15.3, want 2.15.2",
+			want:    "demo-0 runs 2.15.4, want 2.15.2",
 		},
 		"the second failed": {
 			report:  ledger.Report{OK: true, Changes: append(good.Changes, good.Changes...)},

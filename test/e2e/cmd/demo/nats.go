@@ -23,7 +23,7 @@ const (
 	name       = "demo" // the NatsCluster of the sample
 	newMemory  = "8Gi"
 	oldVersion = "2.15.2"
-	newVersion = "2.15.3" // the sample's
+	newVersion = "2.15.4" // the sample's
 
 	// minimum is the number of acknowledged messages needed for a meaningful result.
 	minimum = 1000
@@ -45,9 +45,14 @@ func tourNATS(ctx context.Context, e *framework.Env) error {
 	if err != nil {
 		return err
 	}
+	reported, err := e.Box.NATSVersion(ctx, newVersion)
+	if err != nil {
+		return err
+	}
+
 	changes := []*natsChange{memoryChange(oldVersion), {
-		name: "nats-server to " + newVersion, patch: fmt.Sprintf(`{"spec":{"version":%q}}`, newVersion),
-		version: newVersion, lost: &outage{candidates: candidates},
+		name: "nats-server to " + reported, patch: fmt.Sprintf(`{"spec":{"version":%q}}`, newVersion),
+		version: reported, lost: &outage{candidates: candidates},
 	}}
 	report, err := changeNATS(ctx, e, load, changes)
 	if err != nil {
@@ -59,8 +64,13 @@ func tourNATS(ctx context.Context, e *framework.Env) error {
 // createNATS applies the quickstart sample with the given version and starts the load generator.
 func createNATS(ctx context.Context, e *framework.Env, version string) (*ledger.Client, error) {
 	const sample = "config/samples/quickstart.yaml"
-	logf("applying %s with nats-server %s and no exporter", sample, version)
-	err := e.Apply(ctx, namespace, os.DirFS(e.Box.Root), sample,
+	reported, err := e.Box.NATSVersion(ctx, version)
+	if err != nil {
+		return nil, err
+	}
+
+	logf("applying %s with nats-server %s and no exporter", sample, reported)
+	err = e.Apply(ctx, namespace, os.DirFS(e.Box.Root), sample,
 		"version: "+newVersion, "version: "+version+"\n  exporter: {enabled: false}")
 	if err != nil {
 		return nil, err

@@ -46,7 +46,12 @@ func (s *summary) restartNATS(ctx context.Context, e *framework.Env) error {
 	if err != nil {
 		return err
 	}
-	changes := []*natsChange{memoryChange(newVersion)}
+	reported, err := e.Box.NATSVersion(ctx, newVersion)
+	if err != nil {
+		return err
+	}
+
+	changes := []*natsChange{memoryChange(reported)}
 	report, err := changeNATS(ctx, e, load, changes)
 	if err != nil {
 		return err

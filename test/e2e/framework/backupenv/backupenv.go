@@ -179,7 +179,7 @@ func (s *Scenario) restore(ctx context.Context) error {
 	if err := s.holdfast(ctx, 0, "Done", "restore", "-f", restoreSample, "--timeout=8m"); err != nil {
 		return err
 	}
-	s.Logf("waiting for the resources to take back their streams and buckets")
+	s.Logf("waiting for the resources to reclaim their streams and buckets")
 	return s.kubectl(ctx, "wait natsstreams,garagebuckets,garagekeys --all --for=condition=Ready --timeout=5m")
 }
 

@@ -11,7 +11,7 @@ tests:
       - series: garage_operator_condition{name="ok", kind="GarageCluster", type="QuorumAtRisk",
           status="False", reason="AllPartitionsQuorate"}
         values: 1+0x15
-      - series: garage_operator_condition{name="ok", kind="GarageCluster", type="DiskPressure",
+      - series: garage_operator_condition{name="ok", kind="GarageCluster", type="StoragePressure",
           status="False", reason="SufficientDiskSpace"}
         values: 1+0x15
       - series: garage_operator_condition{name="ok", kind="GarageCluster", type="StorageRecoveryReady",
@@ -40,7 +40,7 @@ tests:
       - series: garage_operator_condition{name="f", kind="GarageCluster", type="RemoteClustersHealthy",
           status="False", reason="RemotesUnreachable"}
         values: 1+0x15
-      - series: garage_operator_condition{name="g", kind="GarageCluster", type="DiskPressure",
+      - series: garage_operator_condition{name="g", kind="GarageCluster", type="StoragePressure",
           status="True", reason="LowDiskSpace"}
         values: 1+0x15
       - series: garage_operator_condition{name="h", kind="GarageKey", type="Ready",

@@ -4,11 +4,11 @@ kind: NatsCluster
 metadata:
   name: demo
 spec:
-  version: 2.15.3
+  version: 2.15.4
   podTemplate: {metadata: {annotations: {example.com/release: before}}}
   replicas: 5
   zones: {nodeLabel: topology.kubernetes.io/zone}
-  lameDuck: {durationSeconds: 30, gracePeriodSeconds: 1}
+  lameDuck: {duration: 30s, gracePeriod: 1s}
   tls:
     secretRef: {name: demo-client}
     clientAuth:

@@ -43,7 +43,7 @@ apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata: {name: demo, namespace: messaging}
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 3
   resources:
     requests: {cpu: 50m, memory: 128Mi}

@@ -2,7 +2,7 @@ apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata: {name: demo}
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 3
   automaticRecovery: {enabled: $AUTOMATIC, gracePeriod: 30s}
   exporter: {enabled: false}

@@ -27,7 +27,7 @@ objects:
       source: app, startedAt: '2026-12-30T20:34:51Z'}
     - {checkedAt: '2026-12-30T20:34:52Z', kind: Stream, name: events, run: 20261230T203551Z-9ee0a340, source: app, startedAt: '2026-12-30T20:34:51Z'}
     destination:
-      s3: {bucket: vault, credentialsSecretName: vault, endpoint: 'http://127.32.118.1:3900', region: garage}
+      s3: {bucket: vault, credentialsSecretRef: {name: vault}, endpoint: 'http://127.32.118.1:3900', region: garage}
     failure: {message: 'Stream retired/*: NatsConnection default/retired does not exist. Create or repair NatsConnection
         default/retired. Check its state: kubectl describe natsconnection retired -n default.', reason: SourceFailed}
     finishedAt: '2026-12-30T20:35:52Z'
@@ -51,7 +51,8 @@ objects:
     - cause: 'The result is partial. Stream retired/*: NatsConnection default/retired does not exist. Create or repair
         NatsConnection default/retired. Check its state: kubectl describe natsconnection retired -n default.'
       deadline: '2026-12-30T20:35:52Z'
-      gate: Failed
+      gate: RunSucceeded
+      reason: Failed
       needsUser: true
       operation: Backup
       remedies:
@@ -66,7 +67,7 @@ objects:
   metadata: {name: nightly, namespace: default, generation: 1, creationTimestamp: '2026-12-30T20:34:50Z'}
   spec:
     destination:
-      s3: {bucket: vault, credentialsSecretName: vault, endpoint: 'http://127.32.118.1:3900', region: garage}
+      s3: {bucket: vault, credentialsSecretRef: {name: vault}, endpoint: 'http://127.32.118.1:3900', region: garage}
     retention: {keepLast: 1}
     sources:
       nats:
@@ -107,7 +108,8 @@ objects:
         exist. Create or repair NatsConnection default/retired. Check its state: kubectl describe natsconnection retired
         -n default.'
       deadline: '2026-12-30T20:35:52Z'
-      gate: LastBackupFailed
+      gate: LastBackupSucceeded
+      reason: LastBackupFailed
       needsUser: true
       operation: Backup
       remedies:
@@ -118,7 +120,8 @@ objects:
       since: '2026-12-30T20:35:52Z'
     - cause: NatsConnection default/retired does not exist
       deadline: '2026-12-30T20:49:50Z'
-      gate: SourceNotReady
+      gate: SourceReady
+      reason: SourceNotReady
       needsUser: false
       operation: Reconcile
       remedies:

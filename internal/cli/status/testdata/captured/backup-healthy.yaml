@@ -5,7 +5,7 @@ objects:
   metadata: {name: nightly, namespace: default, generation: 1, creationTimestamp: '2026-12-30T20:50:47Z'}
   spec:
     destination:
-      s3: {bucket: vault, credentialsSecretName: vault, endpoint: 'http://127.20.119.1:3900', region: garage}
+      s3: {bucket: vault, credentialsSecretRef: {name: vault}, endpoint: 'http://127.20.119.1:3900', region: garage}
     sources:
       garage:
       - clusterRef: {name: demo}

@@ -20,7 +20,7 @@ objects:
     - {message: No scale-down is blocked by the replication factor., reason: ScaleDownSafe, status: 'False', type: StorageScaleDownBlocked}
     - {message: All partitions have write quorum., reason: AllPartitionsQuorate, status: 'False', type: QuorumAtRisk}
     - {message: No node has been unreachable for ten minutes., reason: AllReachable, status: 'False', type: PeerUnreachable}
-    - {message: No node reports a volume that is 90% full., reason: SufficientDiskSpace, status: 'False', type: DiskPressure}
+    - {message: No node reports a volume that is 90% full., reason: SufficientDiskSpace, status: 'False', type: StoragePressure}
     - {message: All extra containers and volumes are valid., reason: Valid, status: 'True', type: PodExtrasValid}
     - {message: 'Some data may lack a replica: the recovery, restart or drain of garage-storage-3 must finish first',
       reason: RestoringReplicas, status: 'False', type: FullyReplicated}

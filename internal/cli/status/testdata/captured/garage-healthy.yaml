@@ -16,7 +16,7 @@ objects:
     - {message: No scale-down is blocked by the replication factor., reason: ScaleDownSafe, status: 'False', type: StorageScaleDownBlocked}
     - {message: All partitions have write quorum., reason: AllPartitionsQuorate, status: 'False', type: QuorumAtRisk}
     - {message: No node has been unreachable for ten minutes., reason: AllReachable, status: 'False', type: PeerUnreachable}
-    - {message: No node reports a volume that is 90% full., reason: SufficientDiskSpace, status: 'False', type: DiskPressure}
+    - {message: No node reports a volume that is 90% full., reason: SufficientDiskSpace, status: 'False', type: StoragePressure}
     - {message: All extra containers and volumes are valid., reason: Valid, status: 'True', type: PodExtrasValid}
     - {message: Every storage node has synced its metadata and fetched the blocks that it missed. status.verification
         shows when all of its block files were last checked., reason: ReplicasVerified, status: 'True', type: FullyReplicated}

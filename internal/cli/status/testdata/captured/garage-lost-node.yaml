@@ -19,7 +19,7 @@ objects:
     - {message: No scale-down is blocked by the replication factor., reason: ScaleDownSafe, status: 'False', type: StorageScaleDownBlocked}
     - {message: All partitions have write quorum., reason: AllPartitionsQuorate, status: 'False', type: QuorumAtRisk}
     - {message: No node has been unreachable for ten minutes., reason: AllReachable, status: 'False', type: PeerUnreachable}
-    - {message: No node reports a volume that is 90% full., reason: SufficientDiskSpace, status: 'False', type: DiskPressure}
+    - {message: No node reports a volume that is 90% full., reason: SufficientDiskSpace, status: 'False', type: StoragePressure}
     - {message: All extra containers and volumes are valid., reason: Valid, status: 'True', type: PodExtrasValid}
     - {message: 'Node node-2, which has the volume of garage-storage-2, no longer exists. If the Node
         will not return, replace garage-storage-2: kubectl holdfast replace garage-storage-2 --lost -n default', reason: NodeGone,
@@ -59,7 +59,7 @@ objects:
     waits:
     - cause: Node node-2, which has the volume of garage-storage-2, no longer exists
       deadline: '2055-11-20T20:56:46Z'
-      gate: NodeGone
+      gate: NodeExists
       members: [garage-storage-2]
       needsUser: true
       operation: Recovery

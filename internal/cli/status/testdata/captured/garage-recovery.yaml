@@ -18,7 +18,7 @@ objects:
     - {message: No scale-down is blocked by the replication factor., reason: ScaleDownSafe, status: 'False', type: StorageScaleDownBlocked}
     - {message: All partitions have write quorum., reason: AllPartitionsQuorate, status: 'False', type: QuorumAtRisk}
     - {message: No node has been unreachable for ten minutes., reason: AllReachable, status: 'False', type: PeerUnreachable}
-    - {message: No node reports a volume that is 90% full., reason: SufficientDiskSpace, status: 'False', type: DiskPressure}
+    - {message: No node reports a volume that is 90% full., reason: SufficientDiskSpace, status: 'False', type: StoragePressure}
     - {message: All extra containers and volumes are valid., reason: Valid, status: 'True', type: PodExtrasValid}
     - {message: Garage needs a replacement before it can remove lost node garage-storage-2. The recovery continues when
         a new node is running, reason: WaitingForReplacement, status: 'False', type: StorageRecoveryReady}

@@ -83,7 +83,8 @@ objects:
     waits:
     - cause: Node node-2, which has the volume of demo-2, no longer exists
       deadline: '2026-12-30T20:33:12Z'
-      gate: NodeGone
+      gate: NodeExists
+      reason: NodeGone
       members: [demo-2]
       needsUser: true
       operation: Recovery

@@ -65,7 +65,7 @@ objects:
     observedGeneration: 1
     readyReplicas: 3
     removals:
-    - {acceptDataLoss: true, name: demo-2, onlyIfLost: true, phase: Rejoining, rejoinAfter: '2026-12-30T20:38:36Z', since: '2026-12-30T20:33:45Z',
+    - {acceptServerLoss: true, name: demo-2, onlyIfLost: true, phase: Rejoining, rejoinAfter: '2026-12-30T20:38:36Z', since: '2026-12-30T20:33:45Z',
       volumeUID: e847148b-a0b3-422c-b03d-c78f29c15585}
     replicas: 3
     servers:

@@ -93,7 +93,7 @@ objects:
     waits:
     - cause: Pod demo-0-0 is shutting down
       done: 2
-      gate: LameDuck
+      gate: LameDuckEnded
       members: [demo-0]
       needsUser: false
       operation: RollingRestart

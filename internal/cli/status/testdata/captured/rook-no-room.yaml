@@ -29,7 +29,7 @@ objects:
         has nowhere to go: pool test spreads 3 replicas by host, and the other OSDs can hold 2. Add an OSD or free space,
         and the replacement continues. Or run with one replica fewer until the new disk is filled (can discard the OSD''s
         replicas of pool test): kubectl annotate deployment rook-ceph-osd-1 -n default --overwrite osd.rook.io/accept-degraded=osd.1',
-      osd.rook.io/replace-waits: '[{"operation":"Replace","step":"osd.1","gate":"Room","reason":"NoRoom","members":["osd.1"],"cause":"The
+      osd.rook.io/replace-waits: '[{"operation":"Replace","step":"osd.1","gate":"RoomForData","reason":"NoRoom","members":["osd.1"],"cause":"The
         OSD''s data has nowhere to go: pool test spreads 3 replicas by host, and the other OSDs can hold 2.","since":"2026-12-30T21:10:25Z","deadline":"2026-12-30T21:10:25Z","needsUser":true,"remedies":[{"description":"Add
         an OSD or free space, and the replacement continues","discards":false},{"description":"Or run with one replica
         fewer until the new disk is filled","command":["kubectl","annotate","deployment","rook-ceph-osd-1","-n","default","--overwrite","osd.rook.io/accept-degraded=osd.1"],"discards":true,"loss":"the

@@ -185,7 +185,7 @@ const rebuildWorkers = "8"
 // desiredOn returns the values in the spec, and rebuildWorkers during a recovery unless the user has chosen a number.
 func desiredOn(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) map[string]string {
 	desired := desiredVariables(snap.Cluster)
-	isRebuilding := snap.PendingLostNode() != "" || node.Confirms(v1beta2.AnnotationAcceptDataLoss)
+	isRebuilding := snap.PendingLostNode() != "" || node.Confirms(v1beta2.AnnotationAcceptDataVolumeLoss)
 	if !isRebuilding || node.Gateway() || desired[resyncWorkerCount] != "" {
 		return desired
 	}

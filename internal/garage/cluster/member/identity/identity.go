@@ -412,7 +412,7 @@ type Actor struct {
 	Ask observe.ConnectFunc
 }
 
-var errPodChanged = fmt.Errorf("the Pod %w", step.ErrStale)
+var errPodChanged = fmt.Errorf("the Pod %w", step.ErrSnapshotOutdated)
 
 // Act confirms the node ID with the Pod and records it. node must be the object that Decide saw; it is updated in place
 // on success.

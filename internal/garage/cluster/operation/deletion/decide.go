@@ -337,7 +337,7 @@ func (in Input) checkDeletable(node Node) wait.Wait {
 		return gateLeft.Closed("the node is lost, and its replicas are not restored yet")
 	}
 	if node.Orphaning && !node.LossAccepted {
-		return wait.Wait{} // it keeps running, and a GarageNode with the same name takes it back
+		return wait.Wait{} // it keeps running, and a GarageNode with the same name reclaims it
 	}
 	return in.checkNoNeededData(node)
 }

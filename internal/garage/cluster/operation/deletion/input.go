@@ -71,7 +71,7 @@ type Node struct {
 	HasWorkload, HasPod bool
 	// UserMetadata is true if the metadata volume is a user-supplied PVC or a host directory.
 	UserMetadata bool
-	// OwnsWorkload is true if the node runs from its own StatefulSet, which a recreated GarageNode can take back.
+	// OwnsWorkload is true if the node runs from its own StatefulSet, which a recreated GarageNode can reclaim.
 	OwnsWorkload bool
 	// Ephemeral is true if the Pod stores metadata or data on an EmptyDir.
 	Ephemeral bool

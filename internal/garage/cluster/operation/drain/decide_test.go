@@ -260,7 +260,7 @@ func TestPreflightBlocks(t *testing.T) {
 		"nothing is known": {
 			change: func(w *Input) { *w = Input{Request: w.Request, Journal: w.Journal} },
 			gates: []wait.Gate{
-				layout.GateAnswers, GateMode, GateBusy, GateSurvivors, GateDirectories, health.GateHealthy,
+				layout.GateAnswers, GateMode, GateTurn, GateSurvivors, GateDirectories, health.GateHealthy,
 			},
 		},
 		"member unreachable": {
@@ -279,7 +279,7 @@ func TestPreflightBlocks(t *testing.T) {
 		},
 		"a rollout": {
 			change: func(w *Input) { w.Busy = fact.Known("a rollout is under way") },
-			gates:  []wait.Gate{GateBusy},
+			gates:  []wait.Gate{GateTurn},
 		},
 		"an old version": {change: func(w *Input) { editAll(w, version("2.2.0")) }, gates: []wait.Gate{GateVersions}},
 		"no version": {

@@ -21,9 +21,9 @@ var (
 	GateMode = wait.Gate{Name: "ConsistentMode", Reason: v1beta2.ReasonUnsupportedConsistencyMode}
 	// GatePeers waits for the user to confirm the consistency mode of nodes that the operator cannot query.
 	GatePeers = wait.Gate{Name: "PeersVerified", Reason: v1beta2.ReasonUnverifiedPeersBlocked}
-	// GateBusy waits for another operation to finish before a drain.
-	GateBusy = wait.Gate{
-		Name: "NothingElseRuns", Patience: wait.Delegated, Reason: v1beta2.ReasonWaitingForStorageRollout,
+	// GateTurn waits for another operation to finish before a drain.
+	GateTurn = wait.Gate{
+		Name: "NoOtherOperation", Patience: wait.Delegated, Reason: v1beta2.ReasonWaitingForStorageRollout,
 	}
 	// GateVersions waits for all members to run one minor version of Garage that reports row counts.
 	GateVersions = wait.Gate{Name: "OneMinorVersion", Reason: v1beta2.ReasonUnsupportedVersion}
@@ -50,7 +50,7 @@ func checkSites(p *proof) wait.Wait { return layout.CheckSitesAgree(p.SiteProble
 func checkWritable(p *proof) wait.Wait { return layout.CheckWritable(p.ReadOnly) }
 
 func checkBusy(p *proof) wait.Wait {
-	closed := checkNoProblem(GateBusy, p.Busy)
+	closed := checkNoProblem(GateTurn, p.Busy)
 	if closed.Blocks() && p.Obstacle.Blocks() {
 		return p.Obstacle
 	}

@@ -21,7 +21,7 @@ var (
 	// GateRecounted waits for the draining node to recount its block references, because block files remain.
 	GateRecounted = wait.Gate{Name: "ReferencesRecounted", Patience: wait.Measured}
 	// GateFiles waits for the user to move away block files that nothing refers to.
-	GateFiles = wait.Gate{Name: "FilesWithoutReferences"}
+	GateFiles = wait.Gate{Name: "NoUnreferencedFiles"}
 )
 
 // rescanInterval is the time between disk scans while GateFiles blocks.

@@ -70,9 +70,8 @@ func mustPersistFirst(old, next *Journal) bool {
 	return starts || (old.isComplete() && !next.isComplete())
 }
 
-// EventReason is the reason of the event for each action of a drain. The kubectl plugin reads these events to learn
-// whether a node that no longer exists was drained.
-const EventReason = "StorageDrain"
+// eventReason is the reason of the event for each action of a drain.
+const eventReason = "StorageDrain"
 
 func planSource(in Input, plan Plan) string {
 	switch {
@@ -121,7 +120,7 @@ func act(
 	}
 
 	node, _ := snap.Nodes.Get(persisted.GarageNodeName) // may no longer exist
-	env.Events.Action(snap.Cluster, node.GarageNode, EventReason, string(action.Kind),
+	env.Events.Action(snap.Cluster, node.GarageNode, eventReason, string(action.Kind),
 		eventNote(snap.Nodes, persisted.GarageNodeName, action, confirmed))
 	if action.Kind == Launch {
 		return result, step.Requeue(requeueAfterLaunch, "waiting for the repair worker to appear")
@@ -144,7 +143,7 @@ func actLocked(
 // reportAbandoned warns that data may have been lost.
 func reportAbandoned(env step.Env, cluster *v1beta2.GarageCluster, old v1beta2.StorageDrain) outcome.Outcome {
 	if _, lost := observe.LostRecord(cluster, adminapi.NodeID(old.GarageNodeID)); lost {
-		env.Events.Action(cluster, nil, EventReason, string(Abandon),
+		env.Events.Action(cluster, nil, eventReason, string(Abandon),
 			"Ended the drain of "+old.GarageNodeName+", which is now replaced as a lost node")
 		return step.Requeue(step.WhenActed, "the drain's source is lost")
 	}

@@ -35,10 +35,10 @@ func (p Plan) Waits() []wait.Wait {
 
 	waits := slices.Concat(p.notes, p.Gates)
 	// The other checks say little while another operation changes the members, or while one does not answer.
-	for _, cause := range []wait.Gate{GateBusy, layout.GateAnswers} {
+	for _, cause := range []wait.Gate{GateTurn, layout.GateAnswers} {
 		if wait.Has(waits, cause) {
 			waits = layout.Only(waits, cause,
-				GateMode, GatePeers, layout.GateAccepted, GateOwnersUp, layout.GateWritable, layout.GateSuspended)
+				GateMode, GatePeers, layout.GateAccepted, GateOwnersUp, layout.GateWritable, layout.GateNodeResumed)
 		}
 	}
 

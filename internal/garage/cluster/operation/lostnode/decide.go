@@ -89,7 +89,7 @@ const (
 	ResetDataLayout Kind = "ResetDataLayout"
 	// StopForReset stops a node whose volumes only one Pod can mount, until the Pod of ResetDataLayout has ended.
 	StopForReset Kind = "StopForReset"
-	// Finish removes the accept-data-loss annotation.
+	// Finish removes the accept-data-volume-loss annotation.
 	Finish Kind = "Finish"
 )
 
@@ -180,7 +180,7 @@ func Decide(in Input) Plan {
 			d.planAcceptance(node)
 		case isRefused(node):
 			d.do(ClearRefusal, node)
-		case consent.Value(node.GarageNode, v1beta2.AnnotationAcceptDataLoss) != "":
+		case consent.Value(node.GarageNode, v1beta2.AnnotationAcceptDataVolumeLoss) != "":
 			d.planDataVolume(node)
 		default:
 			d.diagnose(node)
@@ -288,6 +288,8 @@ func (d *decision) planAcceptance(node observe.Node) {
 	case !node.DrainRequested():
 		w = gateDeclaration.Closed("it also needs the annotation " + drain.Key + "=true").With(
 			drain.Remedy("If it is lost, complete the request").Discarding(lost...))
+	case replacement(node).Ignored() != "": // it may be meant to limit the loss
+		w = gateDeclaration.Closed(replacement(node).Ignored()).With(d.replaceRemedy(node, ifLost))
 	case exceedsConsent(d.Snapshot, node):
 		w = gateDeclaration.Closed("that was confirmed while no data was at risk, but now " +
 			WhyLossPossible(d.Snapshot, node) + ". The request continues if that ends").
@@ -433,7 +435,7 @@ func (d *decision) isVerified() bool {
 func (d *decision) planDataVolume(node observe.Node) {
 	_, responds := d.Processes.Verified(node).Get()
 	_, deleted := deletedPVCs(node)
-	why := whyRequestInvalid(node, v1beta2.AnnotationAcceptDataLoss)
+	why := whyRequestInvalid(node, v1beta2.AnnotationAcceptDataVolumeLoss)
 	switch {
 	case why != "":
 		d.report(node, gateDeclaration.Closed("The data volume of "+node.Name()+" is not replaced: "+why).With(
@@ -515,7 +517,7 @@ func (d *decision) checkOtherReplicas(node observe.Node) wait.Wait {
 
 	for _, other := range d.WithoutLost().Nodes {
 		_, kept := deletedPVCs(other)
-		if len(kept) == 0 && (other.Confirms(v1beta2.AnnotationAcceptDataLoss) || other.Repairing()) {
+		if len(kept) == 0 && (other.Confirms(v1beta2.AnnotationAcceptDataVolumeLoss) || other.Repairing()) {
 			return d.copyingGate().Closed(other.Name() + " is still restoring its blocks")
 		}
 	}

@@ -134,7 +134,7 @@ var (
 	acknowledged = all(annotated(2, v1beta2.AnnotationDrain, "true"),
 		annotated(2, v1beta2.AnnotationAcknowledgeLostSource, string(id(2))))
 	refused  = annotated(2, v1beta2.AnnotationLostSourceRefused, "true")
-	lostData = annotated(2, v1beta2.AnnotationAcceptDataLoss, string(id(2)))
+	lostData = annotated(2, v1beta2.AnnotationAcceptDataVolumeLoss, string(id(2)))
 	release  = all(lostData, deletedPVC("data"))
 	removal  = annotated(2, v1beta2.AnnotationRemoveLostRole, string(id(2)))
 	accepted = all(down, recorded(2, v1beta2.RecoveryFencing))
@@ -171,7 +171,10 @@ func TestDecide(t *testing.T) {
 			change: all(down, runsAs(7)),
 			want:   `\[\] \[\] MetadataVolumeLost: .*holdfast replace n2 --lost -n ns`,
 		},
-		"empty disk":   {change: crashed(missingMarker), want: `\[\] \[\] DataVolumeLost: .*accept-data-loss=(a2){32}`},
+		"empty disk": {
+			change: crashed(missingMarker),
+			want:   `\[\] \[\] DataVolumeLost: .*accept-data-volume-loss=(a2){32}`,
+		},
 		"data PVC":     {change: deletedPVC("data"), want: `\[\] \[\] DataVolumeLost: Data PVC data-n2-0 .*`},
 		"metadata PVC": {change: deletedPVC("metadata"), want: `\[\] \[\] MetadataVolumeLost: .*delete Pod n2-0 .*`},
 		"no other nodes": {
@@ -283,7 +286,7 @@ func TestDecide(t *testing.T) {
 			want:   `\[\] \[Resyncing\] RecoveryBlocked: .*`,
 		},
 		"release during a rebuild": {
-			change: all(release, annotated(1, v1beta2.AnnotationAcceptDataLoss, string(id(1)))),
+			change: all(release, annotated(1, v1beta2.AnnotationAcceptDataVolumeLoss, string(id(1)))),
 			want:   blocked + "n1 is still.*",
 		},
 		"release with data loss accepted": {
@@ -311,7 +314,7 @@ func TestDecide(t *testing.T) {
 			want:   `\[\] \[\] MetadataVolumeLost: .*`,
 		},
 		"release for another ID": {
-			change: all(release, annotated(2, v1beta2.AnnotationAcceptDataLoss, "true")),
+			change: all(release, annotated(2, v1beta2.AnnotationAcceptDataVolumeLoss, "true")),
 			want:   blocked + "not its node ID.*",
 		},
 		"starting":  {change: all(lostData, down, rebuilt), want: `\[\] \[\] ReplacingDataVolume: .*`},
@@ -377,8 +380,8 @@ func TestDataVolumeOfAnExternalNodeIsNotReplaced(t *testing.T) {
 		in.Nodes[2].PVCs = nil
 	})
 	expectDecisions(t, map[string]decideCase{
-		"responds through a handle": {change: external, want: blocked + "accept-data-loss-.*"},
-		"is never queried":          {change: all(external, silent("n2")), want: blocked + "accept-data-loss-.*"},
+		"responds through a handle": {change: external, want: blocked + "accept-data-volume-loss-.*"},
+		"is never queried":          {change: all(external, silent("n2")), want: blocked + "accept-data-volume-loss-.*"},
 	})
 }
 
@@ -504,7 +507,7 @@ func TestDeclarationForANodeThatIsUpIsRefused(t *testing.T) {
 func TestKeptPVCIsOfferedUpOnlyIfTheOtherRecoveryIsStuck(t *testing.T) {
 	for _, stuck := range []bool{false, true} {
 		in := healthy()
-		all(release, copying, annotated(1, v1beta2.AnnotationAcceptDataLoss, string(id(1))))(in)
+		all(release, copying, annotated(1, v1beta2.AnnotationAcceptDataVolumeLoss, string(id(1))))(in)
 		in.Cluster.Status.Waits = common.Waits{{Gate: "RepairsSucceed", NeedsUser: stuck}}
 		plan := Decide(*in)
 		if waits := plan.Waits(); wait.Has(waits, gateOtherReplicas) != stuck || wait.Has(waits, gateOthersCopied) == stuck {

@@ -166,8 +166,8 @@ func TestEmptyDiskTakesOneCommandWithoutThePolicy(t *testing.T) {
 	expectDecisions(t, map[string]decideCase{
 		"nothing only there": {change: reinstalled, want: `\[\] \[\] MetadataVolumeLost: [^(]*` + command},
 		"possible loss":      {change: all(reinstalled, unready(0)), want: `.*can discard.*` + command},
-		"data, mounted once": {change: all(dataErased, mountedOnce), want: `.*DataVolumeLost: .*accept-data-loss=.*`},
-		"data alone":         {change: dataErased, want: `\[\] \[\] DataVolumeLost: [^(]*accept-data-loss=.*`},
+		"data, mounted once": {change: all(dataErased, mountedOnce), want: `.*DataVolumeLost: .*accept-data-volume-loss=.*`},
+		"data alone":         {change: dataErased, want: `\[\] \[\] DataVolumeLost: [^(]*accept-data-volume-loss=.*`},
 	})
 }
 

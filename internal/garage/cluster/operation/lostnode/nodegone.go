@@ -103,7 +103,7 @@ func (d *decision) reportNodeGone(node observe.Node) {
 }
 
 func (d *decision) awaitNode(node observe.Node) wait.Wait {
-	gate := autorecovery.GateNodeGone
+	gate := autorecovery.GateNodeExists
 	gate.Reason = v1beta2.ReasonNodeGone
 	return gate.Closedf("Node %s, which has the volume of %s, no longer exists", d.goneNode(node), node.Name())
 }

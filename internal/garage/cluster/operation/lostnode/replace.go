@@ -55,7 +55,7 @@ func Replacement(node observe.Node, terms Terms) map[string]string {
 }
 
 func isRequestedAs(node observe.Node, terms Terms) bool {
-	return strings.HasSuffix(node.GarageNode.Annotations[v1beta2.AnnotationReplaceLostNode], string(terms))
+	return strings.HasSuffix(consent.Value(node.GarageNode, v1beta2.AnnotationReplaceLostNode), string(terms))
 }
 
 // exceedsConsent reports whether the node was given up on the promise that nothing is lost, which no longer holds.
@@ -73,10 +73,10 @@ func RequestAnnotations() []string {
 
 func replacement(node observe.Node) consent.Consent {
 	return consent.Consent{
-		On:    node.GarageNode,
-		Key:   v1beta2.AnnotationReplaceLostNode,
-		Token: string(observe.RecordedID(node.GarageNode)),
-		List:  true,
+		On:      node.GarageNode,
+		Key:     v1beta2.AnnotationReplaceLostNode,
+		Token:   string(observe.RecordedID(node.GarageNode)),
+		Options: []string{string(NoLoss), string(automatic)},
 	}
 }
 

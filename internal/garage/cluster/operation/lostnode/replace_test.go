@@ -80,7 +80,7 @@ var doubts = map[string]change{
 	"in the layout":       func(in *Input) { in.Cluster.Status.Health = nil },
 	"n0 is external":      func(in *Input) { in.Nodes[0].GarageNode.Spec.External = &v1beta1.ExternalNode{} },
 	"n1 is down":          unready(1),
-	"n0 is recovering":    annotated(0, v1beta2.AnnotationAcceptDataLoss, string(id(0))),
+	"n0 is recovering":    annotated(0, v1beta2.AnnotationAcceptDataVolumeLoss, string(id(0))),
 	"after a restart":     func(in *Input) { in.Nodes[0].Pod.UID = "new" },
 	"a disconnection":     survivor(func(s *v1beta1.GarageNodeStatus) { s.Replication.State = "CatchingUp" }),
 	"rolled-back":         survivor(func(s *v1beta1.GarageNodeStatus) { s.Replication.Database = "Unconfirmed" }),
@@ -305,6 +305,22 @@ func TestRequestWithoutConsentToALossWaitsWhileOneIsPossible(t *testing.T) {
 	}
 }
 
+func TestMisspelledTermsDoNotAcceptALoss(t *testing.T) {
+	const rejected = `\[\] \S+ RecoveryBlocked: .*replace-lost-node has no effect.*`
+	atRisk := all(vanished, unready(0))
+	expectDecisions(t, map[string]decideCase{
+		"misspelled":  {change: all(atRisk, requested(",noloss")), want: rejected},
+		"inner space": {change: all(atRisk, requested(", no-loss")), want: rejected},
+		"final space": {change: all(atRisk, requested(NoLoss+" ")), want: `\[\] \S+ RecoveryBlocked: .*but now.*`},
+	})
+
+	in := healthy()
+	all(atRisk, requested(",noloss"))(in)
+	if steps := Preview(*in); len(steps) != 1 || steps[0].Action != preview.Blocked {
+		t.Errorf("got the preview %+v", steps)
+	}
+}
+
 func TestUserIsNotToldToWaitForACatchUpThatCannotHappen(t *testing.T) {
 	behind := all(vanished, doubts["after a restart"])
 	expectDecisions(t, map[string]decideCase{
@@ -444,7 +460,7 @@ func TestReplacementDeletesOnlyRetainedPVCsOfAStoppedNode(t *testing.T) {
 func TestOnlyARequestForThisNodeIsRecorded(t *testing.T) {
 	for value, want := range map[string]bool{
 		string(id(2)): true, string(id(2)) + string(automatic): true, string(id(2)) + string(NoLoss): true,
-		string(id(1)): false, "true": false, "": false,
+		string(id(1)): false, "true": false, "": false, string(id(2)) + ",noloss": false,
 	} {
 		in := healthy()
 		all(accepted, annotated(2, v1beta2.AnnotationReplaceLostNode, value))(in)

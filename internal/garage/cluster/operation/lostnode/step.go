@@ -166,7 +166,7 @@ func keepsTaskPods(snap observe.Snapshot, node observe.Node) bool {
 
 	phase := snap.ExclusiveResetPhase(node)
 	isUnfinished := phase != "" && phase != corev1.PodSucceeded && !node.Ready()
-	return node.Confirms(v1beta2.AnnotationAcceptDataLoss) && (node.LastCrash() != nil || isUnfinished)
+	return node.Confirms(v1beta2.AnnotationAcceptDataVolumeLoss) && (node.LastCrash() != nil || isUnfinished)
 }
 
 func markPVCs(ctx context.Context, env step.Env, node observe.Node) error {
@@ -303,7 +303,7 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, kind Kind, no
 	case Finish:
 		note = "Restored the blocks of the lost data volume"
 		err = consent.Spend(ctx, env.Client, node.GarageNode,
-			v1beta2.AnnotationAcceptDataLoss, v1beta2.AnnotationAllowMissingData)
+			v1beta2.AnnotationAcceptDataVolumeLoss, v1beta2.AnnotationAllowMissingData)
 	}
 
 	if err != nil {

@@ -98,7 +98,7 @@ func priority(finding Finding) int {
 func dataConsent(node observe.Node) consent.Consent {
 	return consent.Consent{
 		On:    node.GarageNode,
-		Key:   v1beta2.AnnotationAcceptDataLoss,
+		Key:   v1beta2.AnnotationAcceptDataVolumeLoss,
 		Token: string(observe.RecordedID(node.GarageNode)),
 		Loss:  loss.Loss{loss.Whole("the blocks of node", node.Name())},
 	}

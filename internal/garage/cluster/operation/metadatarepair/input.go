@@ -71,6 +71,7 @@ type subject struct {
 func examine(snap observe.Snapshot, node observe.Node, now time.Time) subject {
 	journal := node.GarageNode.Status.Repair
 	_, responds := snap.Processes.Verified(node).Get()
+	request := consent.Value(node.GarageNode, v1beta2.AnnotationRepairMetadata)
 	s := subject{node: node, Input: Input{
 		Step:             string(journal.Step),
 		Requested:        node.RepairRequest().Given() && WhyUnsupported(node) == "",
@@ -84,11 +85,11 @@ func examine(snap observe.Snapshot, node observe.Node, now time.Time) subject {
 		Factor:           int(render.Factor(snap.Cluster)),
 		Now:              now,
 		ReadQuorum:       ReadQuorum(snap.Cluster),
-		AllowsStaleReads: strings.HasSuffix(consent.Value(node.GarageNode, v1beta2.AnnotationRepairMetadata), staleReads),
+		AllowsStaleReads: strings.HasSuffix(request, observe.OptionStaleReads),
 	}}
 
 	if node.Repairing() { // the token names the Pod from before the repair
-		s.Requested = consent.Value(node.GarageNode, v1beta2.AnnotationRepairMetadata) != ""
+		s.Requested = strings.HasPrefix(request, observe.LossTarget(node.GarageNode)+"/")
 	}
 	if s.Requested || s.Damaged {
 		s.addPeers(snap)

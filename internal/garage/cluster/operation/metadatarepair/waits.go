@@ -141,15 +141,13 @@ func (s *subject) remedy() wait.Remedy {
 	return s.node.RepairRemedy(text)
 }
 
-const (
-	// StaleReadsWarning is what the user accepts with AllowStaleReads.
-	StaleReadsWarning = "Objects can appear missing until the repair ends, so first pause the clients that sync or prune."
-	staleReads        = ",accept-stale-reads"
-)
+// StaleReadsWarning is what the user accepts with AllowStaleReads.
+const StaleReadsWarning = "Objects can appear missing until the repair ends, so first pause the clients that sync or " +
+	"prune."
 
 // AllowStaleReads adds the consent to stale reads to the request for a repair.
 func AllowStaleReads(request consent.Consent) consent.Consent {
-	request.Token += staleReads
+	request.Token += observe.OptionStaleReads
 	return request
 }
 

@@ -106,9 +106,9 @@ func (p Plan) Waits() []wait.Wait {
 	}
 
 	waits := p.Gates
-	if wait.Has(waits, layout.GateBusy) { // the other operation changes the state of the members, and reports it
+	if wait.Has(waits, layout.GateTurn) { // the other operation changes the state of the members, and reports it
 		waits = layout.Only(waits,
-			layout.GateBusy, GateConfirmed, GateSupported, layout.GateEnoughNodes, layout.GateSuspended)
+			layout.GateTurn, GateConfirmed, GateSupported, layout.GateEnoughNodes, layout.GateNodeResumed)
 	}
 
 	waits = layout.Explained(waits, GateRoles, health.GateHealthy, GateForeign, GateSpace, rollout.GatePVCsFound)
@@ -486,7 +486,7 @@ func RestrictLayout(snap observe.Snapshot, plan layout.Plan) layout.Plan {
 		plan.Journal = layout.JournalFromStatus(snap.Cluster.Status.LayoutChange)
 	}
 	if forbidden || KeepsNodesStopped(record.Phase) || record.Phase == v1beta2.FactorVerifying {
-		plan.Gates = wait.Closed(layout.GateBusy.Closed("the replication factor is changing"))
+		plan.Gates = wait.Closed(layout.GateTurn.Closed("the replication factor is changing"))
 	}
 	return plan
 }

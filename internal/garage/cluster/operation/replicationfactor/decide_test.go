@@ -187,7 +187,7 @@ func TestGatesBlockTheStart(t *testing.T) {
 			"no image":  func(in *Input) { in.Image = "" },
 			"external":  func(in *Input) { delete(in.Rendered, "a") },
 		},
-		"NotSuspended": {"suspended": suspended},
+		"NodeResumed": {"suspended": suspended},
 		"EnoughNodes": {
 			"factor 4": all(specFactor(4), request("factor=4,force")),
 			"gateway":  gateway,
@@ -198,7 +198,7 @@ func TestGatesBlockTheStart(t *testing.T) {
 			"outdated": outdated, "no Pod": noPod,
 			"Pod spec": func(in *Input) { in.Nodes[0].Pod.Annotations = map[string]string{v1beta2.AnnotationPodSpecHash: "x"} },
 		},
-		"OtherOperation": {
+		"NoOtherOperation": {
 			"rollout": all(outdated, func(in *Input) {
 				in.Cluster.Status.Waits = common.Waits{{Operation: "RollingRestart"}}
 			}),
@@ -242,7 +242,7 @@ func TestGatesBlockTheStart(t *testing.T) {
 			}
 
 			canPass := slices.Contains(
-				[]string{"", "PodsReady", "ClusterHealthy", "OtherOperation", "RolesAssigned", "BlocksMoved"}, gate)
+				[]string{"", "PodsReady", "ClusterHealthy", "NoOtherOperation", "RolesAssigned", "BlocksMoved"}, gate)
 			waits := wait.Publish(nil, nil, time.Unix(0, 0), plan.Waits(), nil)
 			waits = wait.Publish(nil, waits, time.Unix(60, 0), plan.Waits(), nil)
 			if len(waits) == 0 || (len(wait.Remedies(waits)) > 0) == canPass {

@@ -148,7 +148,7 @@ func (in Input) checkRestartable(node observe.Node) wait.Wait {
 		return layout.NewAdvisor(in.Snapshot).CheckSuspended(node.Name(), node.WhySuspended())
 	case node.GarageNode.DeletionTimestamp != nil || node.DrainRequested() || node.CycleRequested() ||
 		observe.IsSurplus(in.Cluster, node.GarageNode):
-		return layout.GateBusy.Closed(node.Name() + " is being removed")
+		return layout.GateTurn.Closed(node.Name() + " is being removed")
 	}
 
 	return wait.Wait{}
@@ -182,7 +182,7 @@ func (in Input) checkIdle() wait.Wait {
 	state.Layout.Pending = in.Layout.Wanted
 	state.Layout.Foreign = len(in.Layout.Foreign) > 0
 	if why := state.WhyCannotStart(arbiter.Migration); why != "" {
-		return layout.GateBusy.Closed(why)
+		return layout.GateTurn.Closed(why)
 	}
 	if closed := in.checkAllJoined(); closed.Blocks() {
 		return closed
@@ -195,7 +195,7 @@ func (in Input) checkIdle() wait.Wait {
 
 	gate := rollout.GatePods
 	if len(wait.Of(in.Cluster.Status.Waits, rollout.Operation)) > 0 { // the rollout reports unready Pods itself
-		gate = layout.GateBusy
+		gate = layout.GateTurn
 	}
 
 	return forEach(gate, in.Nodes, func(node observe.Node) string {

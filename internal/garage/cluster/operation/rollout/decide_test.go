@@ -159,14 +159,14 @@ func TestDecide(t *testing.T) {
 				in.outdate("b")
 				in.arbitrate(layoutPending)
 			},
-			want: "OtherOperation",
+			want: "NoOtherOperation",
 		},
 		"foreign staged changes": {
 			change: func(in *Input) {
 				in.outdate("b")
 				in.arbitrate(foreignStaging)
 			},
-			want: "OtherOperation",
+			want: "NoOtherOperation",
 		},
 		"own PVC at risk": {
 			change: func(in *Input) {
@@ -251,7 +251,7 @@ func TestDecide(t *testing.T) {
 				in.arbitrate(layoutPending)
 				in.fail("a")
 			},
-			want: "OtherOperation NodesIdentified PodsReady ClusterHealthy",
+			want: "NoOtherOperation NodesIdentified PodsReady ClusterHealthy",
 		},
 		"no layout, new node down": {
 			change: func(in *Input) {
@@ -363,7 +363,7 @@ func TestDecide(t *testing.T) {
 				in.node("c").Seen = true
 				in.arbitrate(layoutPending)
 			},
-			want: "OtherOperation",
+			want: "NoOtherOperation",
 		},
 		"reachable node is not down": {
 			change: func(in *Input) {
@@ -372,7 +372,7 @@ func TestDecide(t *testing.T) {
 				in.node("c").Reachable = true
 				in.arbitrate(layoutPending)
 			},
-			want: "OtherOperation",
+			want: "NoOtherOperation",
 		},
 		"ready node is not down": {
 			change: func(in *Input) {
@@ -396,7 +396,7 @@ func TestDecide(t *testing.T) {
 				in.outdate("b")
 				in.arbitrate(drainRunning)
 			},
-			want: "OtherOperation",
+			want: "NoOtherOperation",
 		},
 		"node without Pod is down": {
 			change: func(in *Input) {
@@ -474,7 +474,7 @@ func TestDecide(t *testing.T) {
 				in.outdate("b")
 				in.suspend("b")
 			},
-			want: "NotSuspended",
+			want: "NodeResumed",
 		},
 		"suspended peer skipped": {
 			change: func(in *Input) {
@@ -498,7 +498,7 @@ func TestDecide(t *testing.T) {
 				in.suspend("b")
 				in.fail("b")
 			},
-			want: "NotSuspended",
+			want: "NodeResumed",
 		},
 		"suspended new node": {
 			change: func(in *Input) {
@@ -507,7 +507,7 @@ func TestDecide(t *testing.T) {
 				in.fail("b")
 				in.node("b").ID = ""
 			},
-			want: "NotSuspended",
+			want: "NodeResumed",
 		},
 		"suspended with drift": {
 			change: func(in *Input) {
@@ -548,7 +548,7 @@ func TestDecide(t *testing.T) {
 				in.outdate("b")
 				in.suspend("b")
 			},
-			want:    "NotSuspended",
+			want:    "NodeResumed",
 			journal: "pod-b",
 		},
 		"suspended, no Pod, old template": {
@@ -614,7 +614,7 @@ func TestDecide(t *testing.T) {
 				in.begun("b")
 				in.arbitrate(foreignStaging)
 			},
-			want:    "OtherOperation",
+			want:    "NoOtherOperation",
 			journal: "pod-b",
 		},
 		"old Pod terminating": {

@@ -45,10 +45,10 @@ func (p Plan) Waits() []wait.Wait {
 	}
 
 	waits := append(slices.Clip(p.Gates), p.WaitingFor)
-	for _, cause := range []wait.Gate{layout.GateBusy, layout.GateSettled} {
+	for _, cause := range []wait.Gate{layout.GateTurn, layout.GateSettled} {
 		waits = layout.Explained(waits, cause, GatePods, layout.GateIdentified, health.GateHealthy)
 	}
-	waits = layout.Explained(waits, layout.GateBusy, layout.GateSettled)
+	waits = layout.Explained(waits, layout.GateTurn, layout.GateSettled)
 	waits = layout.Explained(waits, GatePods, layout.GateIdentified, health.GateHealthy)
 	return wait.Operation{Name: Operation, Step: p.Next, Done: p.Total - left, Total: p.Total}.Running(waits...)
 }
@@ -137,7 +137,7 @@ func checkNotSuspended(v view) wait.Wait { return v.CheckSuspended(v.node.Name, 
 
 // checkNoOtherOperation blocks while the arbiter gives priority to a drain or a layout change.
 func checkNoOtherOperation(v view) wait.Wait {
-	return layout.GateBusy.If(v.Blocked != "", v.Blocked)
+	return layout.GateTurn.If(v.Blocked != "", v.Blocked)
 }
 
 // checkPVCsRetained blocks if the node's PVCs would not outlive its Pod.

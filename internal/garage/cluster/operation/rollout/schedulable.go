@@ -128,7 +128,7 @@ func withWayOut(snap observe.Snapshot, node observe.Node, closed wait.Wait) wait
 
 	isMoving := func(n observe.Node) bool { return n.CycleRequested() || n.DrainRequested() }
 	if slices.ContainsFunc(snap.Nodes, isMoving) || observe.IsSurplus(snap.Cluster, node.GarageNode) {
-		return layout.GateBusy.Closed("a node is being replaced or removed, and " + closed.Cause).On(node.Name())
+		return layout.GateTurn.Closed("a node is being replaced or removed, and " + closed.Cause).On(node.Name())
 	}
 	return closed.With(moveRemedy(snap, node))
 }

@@ -243,13 +243,12 @@ func probe(ctx context.Context, clientFor ClientFunc, member, restarted Member) 
 
 // Run starts or tracks the table sync that sends the restarted node the writes it missed. The cluster must be healthy.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, restarted string) outcome.Outcome {
-	const healthy = true
 	incarnations := snap.Processes.Incarnations()
 	node, _ := snap.Nodes.Get(restarted)
 	process, _ := snap.Processes.Of(restarted).Get()
 	in := Input{
 		Restarted:   Member{Name: restarted, ID: observe.RecordedID(node.GarageNode)},
-		Round:       memory.Observe(incarnations, healthy),
+		Round:       memory.Observe(incarnations, true /* healthy */),
 		RestartedAt: process.Started,
 		Restarts:    process.Restarts,
 		RPCTimeout:  cmp.Or(snap.Plan.RPCTimeout(), adminapi.DefaultRPCTimeout),

@@ -33,6 +33,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/recordformat"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -45,11 +46,13 @@ var (
 	}
 	// gateHistory waits for the user to check disks that were used before, but have no record of their history.
 	// A restore that waits for the cluster has time to finish first.
-	gateHistory = wait.Gate{Name: "HistoryAcknowledged", Patience: 15 * time.Minute, Reason: v1beta2.ReasonRecordsMissing}
+	gateHistory = wait.Gate{Name: "LostHistoryDismissed", Patience: 15 * time.Minute, Reason: v1beta2.ReasonRecordsMissing}
 )
 
 // Settings describe how Garage uses the disks of one node.
 type Settings struct {
+	// Format is the version of the record. See package recordformat.
+	Format int `json:"format"`
 	// ClusterUID identifies the GarageCluster that last ran the node.
 	ClusterUID types.UID              `json:"clusterUID"`
 	Engine     v1beta2.DatabaseEngine `json:"engine"`
@@ -64,6 +67,7 @@ type Settings struct {
 // Of returns the settings of a cluster's node with the given disks.
 func Of(cluster *v1beta2.GarageCluster, metadata string, data []string) Settings {
 	return Settings{
+		Format:     recordformat.Current,
 		ClusterUID: cluster.UID,
 		Engine:     render.Engine(cluster),
 		Factor:     render.Factor(cluster),
@@ -74,7 +78,7 @@ func Of(cluster *v1beta2.GarageCluster, metadata string, data []string) Settings
 }
 
 func parse(text string) (settings Settings, valid bool) {
-	if common.CheckDecodingCost[Settings]([]byte(text)) != nil {
+	if common.CheckDecodingCost[Settings]([]byte(text)) != nil || recordformat.IsNewer(text) {
 		return settings, false
 	}
 	err := json.Unmarshal([]byte(text), &settings)
@@ -190,6 +194,23 @@ func (h Holder) mismatch() (key, why string) {
 	return "", ""
 }
 
+// CheckFormat blocks if a holder has a record in a newer format. That includes the records of other clusters on a Node,
+// because they may concern the same disks. It must pass before any record is written.
+func CheckFormat(holders []Holder) wait.Wait {
+	for _, h := range holders {
+		annotations := h.Object.GetAnnotations()
+		for _, key := range slices.Sorted(maps.Keys(annotations)) {
+			if !strings.HasPrefix(key, v1beta2.AnnotationDiskSettings) {
+				continue
+			}
+			if newer := recordformat.Check(h.Kind+" "+h.Object.GetName(), annotations[key]); newer.Blocks() {
+				return newer
+			}
+		}
+	}
+	return wait.Wait{}
+}
+
 // Check explains why a node must not start on the data that its disks already have, if that is so.
 func Check(holders []Holder) wait.Wait {
 	for _, h := range holders {
@@ -274,9 +295,13 @@ func Record(
 			continue
 		}
 
-		// The UID is the only precondition, because the kubelet updates a Node all the time.
+		// The UID is the only precondition for a Node, because the kubelet updates that all the time.
 		target := h.Object.DeepCopyObject().(client.Object)
-		patch, _ := json.Marshal(map[string]any{"metadata": map[string]any{"uid": target.GetUID(), "annotations": changes}})
+		metadata := map[string]any{"uid": target.GetUID(), "annotations": changes}
+		if h.Kind == "PVC" {
+			metadata["resourceVersion"] = target.GetResourceVersion()
+		}
+		patch, _ := json.Marshal(map[string]any{"metadata": metadata})
 		if err := env.Client.Patch(ctx, target, client.RawPatch(types.MergePatchType, patch)); err != nil {
 			return step.Fail(cluster, fmt.Errorf("recording the disk settings on %s %s: %w", h.Kind, target.GetName(), err))
 		}

@@ -364,14 +364,14 @@ func HistoryLost(snap observe.Snapshot, holders []Holder) bool {
 }
 
 func acknowledgement(cluster *v1beta2.GarageCluster) consent.Consent {
-	return consent.Consent{On: cluster, Key: v1beta2.AnnotationAcceptHistoryLoss, Token: string(cluster.UID)}
+	return consent.Consent{On: cluster, Key: v1beta2.AnnotationDismissLostHistory, Token: string(cluster.UID)}
 }
 
 // AwaitAcknowledgement returns the wait of a cluster whose history is lost.
 func AwaitAcknowledgement(cluster *v1beta2.GarageCluster) wait.Wait {
 	return gateHistory.Closed("The disks were used before, but have no record of lost nodes, Garage versions or an " +
 		"unfinished factor migration").With(acknowledgement(cluster).Remedy(
-		"Check that none is from a lost node and that the image is not older, then acknowledge it"))
+		"Check that none is from a lost node and that the image is not older, then dismiss this report"))
 }
 
 // ranEarlier reports whether the holder, or the role of its node, names another GarageCluster.

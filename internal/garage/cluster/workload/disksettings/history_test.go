@@ -132,7 +132,7 @@ func TestHistoryLost(t *testing.T) {
 		"acknowledged for another UID": {writer: "unknown", acknowledged: "old", want: true},
 	} {
 		cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{
-			Name: "g", UID: "new", Annotations: map[string]string{v1beta2.AnnotationAcceptHistoryLoss: c.acknowledged},
+			Name: "g", UID: "new", Annotations: map[string]string{v1beta2.AnnotationDismissLostHistory: c.acknowledged},
 		}}
 		h := holding(cluster, Settings{History: c.history})
 		h.Object.GetAnnotations()[v1beta2.AnnotationClusterUID] = c.writer

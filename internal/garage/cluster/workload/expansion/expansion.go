@@ -56,7 +56,7 @@ var (
 	// gateMounted waits for the rollout to restart each node with its added disks.
 	gateMounted = wait.Gate{Name: "AddedDisksMounted", Patience: wait.Delegated}
 	// gateExpandable waits for a StorageClass, quota or storage driver to allow the size that the spec requests.
-	gateExpandable = wait.Gate{Name: "PVCExpandable", Patience: wait.Brief}
+	gateExpandable = wait.Gate{Name: "ExpansionAccepted", Patience: wait.Brief}
 )
 
 // Input is the state that Decide evaluates.
@@ -309,7 +309,7 @@ type Actor struct {
 	Live   client.Reader
 }
 
-var errChanged = fmt.Errorf("the PVC %w", step.ErrStale)
+var errChanged = fmt.Errorf("the PVC %w", step.ErrSnapshotOutdated)
 
 // Act raises one PVC's storage request and returns the patched PVC. It fails if the live PVC no longer matches the
 // decision. It is no transaction, because it destroys nothing and depends on that PVC alone.

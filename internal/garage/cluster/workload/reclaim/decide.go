@@ -37,7 +37,7 @@ type Input struct {
 	Neighbours neighbours.Conflicts
 }
 
-// An Action takes back or marks one object.
+// An Action reclaims or marks one object.
 type Action struct {
 	// Owner is the GarageCluster or a GarageNode.
 	Owner, Object client.Object
@@ -69,7 +69,7 @@ func (p *Plan) take(identity owner.Identity, resource, object client.Object) boo
 	relation := identity.Relation(resource, object)
 	lacksMarker := relation == owner.Controlled && !identity.IsMarked(object)
 	needed := relation == owner.Orphaned || lacksMarker
-	// A resource that is being deleted takes nothing back, because an orphan deletion is what removes the reference.
+	// A resource that is being deleted reclaims nothing, because an orphan deletion is what removes the reference.
 	resourceLives := resource.GetUID() != "" && resource.GetDeletionTimestamp() == nil
 	if needed && resourceLives && object.GetDeletionTimestamp() == nil {
 		p.Actions = append(p.Actions, Action{Owner: resource, Object: object, MarkOnly: relation == owner.Controlled})
@@ -77,7 +77,7 @@ func (p *Plan) take(identity owner.Identity, resource, object client.Object) boo
 	return relation != owner.Unrelated
 }
 
-// Decide returns the objects to take back, and those that need a user's decision. It rewrites, in memory, a request to
+// Decide returns the objects to reclaim, and those that need a user's decision. It rewrites, in memory, a request to
 // adopt the child of a GarageNode, so that one command can name the GarageCluster for all objects.
 func Decide(in Input) Plan {
 	var plan Plan

@@ -20,7 +20,7 @@ import (
 )
 
 var system = neighbours.System{
-	Label: v1beta2.LabelCluster, Chart: "garage", Takeover: "helm", MonitoringPorts: []string{render.PortAdmin},
+	Label: v1beta2.LabelCluster, Chart: "garage", Takeover: "garage-helm", MonitoringPorts: []string{render.PortAdmin},
 }
 
 // findNeighbours returns what the first Pod of a cluster would collide with. It finds nothing once there is a workload

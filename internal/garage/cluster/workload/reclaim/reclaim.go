@@ -1,4 +1,4 @@
-// Package reclaim lets a recreated or restored GarageCluster take back its Kubernetes objects.
+// Package reclaim lets a recreated or restored GarageCluster reclaim its Kubernetes objects.
 // It runs before any other step could conclude that an object is missing.
 //
 // # Guarantees
@@ -36,7 +36,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// Run takes back the cluster's objects. It blocks the reconcile, and takes nothing, while a user must decide on any.
+// Run reclaims the cluster's objects. It blocks the reconcile, and takes nothing, while a user must decide on any.
 func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) outcome.Outcome {
 	in, err := read(ctx, env, cluster)
 	if err != nil {
@@ -51,7 +51,7 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) outc
 	var taken []string
 	defer func() {
 		if len(taken) > 0 {
-			env.Events.Action(cluster, nil, "Reclaimed", "Reclaim", "Took back "+msgfmt.Names(taken))
+			env.Events.Action(cluster, nil, "Reclaimed", "Reclaim", "Reclaimed "+msgfmt.Names(taken))
 		}
 	}()
 
@@ -69,12 +69,12 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) outc
 	}
 
 	if len(taken) > 0 {
-		return step.Requeue(step.WhenActed, "objects were taken back")
+		return step.Requeue(step.WhenActed, "objects were reclaimed")
 	}
 	return result
 }
 
-// Preview returns what Run would take back or report. It is empty if the other steps can be predicted without that.
+// Preview returns what Run would reclaim or report. It is empty if the other steps can be predicted without that.
 func Preview(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (steps preview.Steps) {
 	in, err := read(ctx, env, cluster)
 	if err != nil {
@@ -88,7 +88,7 @@ func Preview(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) 
 
 	for _, action := range plan.Actions {
 		if !action.MarkOnly {
-			steps.Add(preview.Unknown, "is taken back without a restart; other changes can be predicted after that",
+			steps.Add(preview.Unknown, "is reclaimed without a restart; other changes can be predicted after that",
 				action.Name())
 		}
 	}
@@ -124,7 +124,7 @@ func read(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (In
 	if err != nil {
 		return in, err
 	}
-	if in.isNew() { // package credentials takes back the Secrets at any other time
+	if in.isNew() { // package credentials reclaims the Secrets at any other time
 		in.Children = append(in.Children, credentials.Existing(ctx, env.Live, cluster)...)
 	}
 

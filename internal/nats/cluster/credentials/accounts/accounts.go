@@ -37,9 +37,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/systemuser"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -341,9 +341,10 @@ func (r *Result) Waits(snap observe.Snapshot) []wait.Wait {
 // restartRemedy returns the remedy that applies the file without a reload.
 func restartRemedy(snap observe.Snapshot) wait.Remedy {
 	if snap.Cluster.Spec.Maintenance.IsSuspended() { // no rollout would follow the request
-		return wait.Do("Otherwise delete the Pods, one at a time").Discarding(rollout.TotalLoss(snap, rollout.Ungated)...)
+		return wait.Do("Otherwise delete the Pods, one at a time").
+			Discarding(disruption.TotalLoss(snap, disruption.Ungated)...)
 	}
 	return wait.Do("Otherwise restart the servers", "kubectl", "rollout", "restart", "statefulset",
 		"-l", v1beta1.LabelCluster+"="+snap.Cluster.Name, "-n", snap.Cluster.Namespace,
-	).Discarding(rollout.TotalLoss(snap, rollout.Gated)...)
+	).Discarding(disruption.TotalLoss(snap, disruption.Gated)...)
 }

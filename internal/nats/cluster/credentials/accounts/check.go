@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -202,7 +201,7 @@ func checkVolumes(snap observe.Snapshot, wanted limits) wait.Wait {
 
 		return gateUnused.Closedf("PVC %s was last seen with streams of account %s, which would be unreachable",
 			server.PVC.Name, msgfmt.Within(missing, maxStreamListBytes)).With(
-			wait.EditSpec(advice+" until the servers are ready and those streams are deleted"), workload.StartEmpty)
+			wait.EditSpec(advice+" until the servers are ready and those streams are deleted"), step.StartEmpty)
 	}
 	return wait.Wait{}
 }

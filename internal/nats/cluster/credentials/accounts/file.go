@@ -62,8 +62,8 @@ func (f file) encode(revision string) []byte {
 	if f.callout.User != "" {
 		authorization["auth_callout"] = f.callout.settings()
 	}
-	if seconds := f.spec.StaticAuth.AuthCallout.TimeoutSeconds; seconds > 0 {
-		authorization["timeout"] = seconds
+	if timeout := f.spec.StaticAuth.AuthCallout.Timeout.Or(0); timeout > 0 {
+		authorization["timeout"] = int32(timeout.Seconds())
 	}
 
 	settings["authorization"] = authorization

@@ -23,7 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	kitpreview "github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
@@ -150,7 +150,7 @@ func ensure(
 		cluster.Name, maxSteps, render.RoutesSecretName(cluster.Name))
 }
 
-// reclaim takes back the Secrets and sets Edited. s may be nil.
+// reclaim reclaims the Secrets and sets Edited. s may be nil.
 func (s *SelfSigned) reclaim(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster) error {
 	if s == nil {
 		return nil

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
@@ -172,7 +173,7 @@ func TestEnsureReadsOnlyReferencedSecrets(t *testing.T) {
 			change: func(s *v1beta1.NatsClusterSpec) {
 				s.Replicas = 1
 				s.Routes.TLS.SecretRef.Name = "mine"
-				s.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "yours"}}
+				s.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "yours"}}
 			},
 			reads: []string{"yours"}, waits: []string{gateClient.Name},
 		},

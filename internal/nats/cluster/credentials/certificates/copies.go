@@ -99,7 +99,7 @@ func (c copier) update(
 	return next, w, nil
 }
 
-// read returns the named copy, or nil if it does not exist. It takes back the copy of an earlier NatsCluster.
+// read returns the named copy, or nil if it does not exist. It reclaims the copy of an earlier NatsCluster.
 func (c copier) read(ctx context.Context, name string) (*corev1.Secret, error) {
 	cluster := c.snap.Cluster
 	read := fact.Object[corev1.Secret](ctx, c.Live, client.ObjectKey{Namespace: cluster.Namespace, Name: name})

@@ -5,9 +5,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -43,14 +43,14 @@ func decide(
 		}
 
 		// The owner of the NatsCluster must not keep a connection by keeping the cluster unhealthy.
-		overdue := now.Sub(since) > reload.Window+time.Duration(len(servers))*rollout.UrgentPatience
+		overdue := now.Sub(since) > reload.Window+time.Duration(len(servers))*disruption.UrgentPatience
 		if overdue {
 			p.overdue = &server
 		}
-		if rollout.Recovering(servers, verdict, now, overdue) {
+		if disruption.Recovering(servers, verdict, now, overdue) {
 			continue
 		}
-		if lost := rollout.UrgentLoss(cluster, server, verdict); len(lost) > 0 {
+		if lost := disruption.UrgentLoss(cluster, server, verdict); len(lost) > 0 {
 			p.blocked = &server
 			p.lost = lost
 		} else if server.Pod.DeletionTimestamp == nil {

@@ -20,9 +20,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -119,7 +118,7 @@ func budgetMembers(snap observe.Snapshot) []pdb.Member {
 	members := make([]pdb.Member, 0, len(names))
 	for _, name := range names {
 		state := memberState(servers.Get(name), snap.Settled)
-		if active := removal.Active(snap.Cluster.Status.Removals); active != nil && active.Name == name {
+		if active := observe.ActiveRemoval(snap.Cluster.Status.Removals); active != nil && active.Name == name {
 			state = max(state, pdb.Impaired) // its groups are changing members
 		}
 		if frozen {
@@ -184,7 +183,7 @@ func Groups(ctx context.Context, nats *observe.Observer) ([]redundancy.Group, er
 	groups := view.raftGroups(observed.Placement())
 	for _, name := range view.all.Servers {
 		// raftGroups reports a silent server as unknown.
-		lost := rollout.TotalLoss(snap, rollout.Ungated, name)
+		lost := disruption.TotalLoss(snap, disruption.Ungated, name)
 		if len(lost) > 0 && !slices.Contains(snap.Settled.Silent, name) {
 			volatile := view.group(settled.PlacedGroup{Servers: []string{name}})
 			volatile.Loss = lost

@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -34,7 +33,7 @@ type Observation struct {
 	Gateways []monitorapi.Gatewayz
 	Leafs    []monitorapi.Leafz
 	// Members is workload.Supercluster.Replies.
-	Members map[string]workload.Member
+	Members map[string]Member
 }
 
 var (

@@ -2,7 +2,6 @@ package links
 
 import (
 	"context"
-	"maps"
 	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -10,33 +9,21 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
-// Supercluster returns what is known about the other members of the cluster's supercluster.
-func Supercluster(cluster *v1beta1.NatsCluster, resolved Resolved, observed Observation) workload.Supercluster {
-	s := workload.Supercluster{
-		Name:      cluster.Name,
-		UID:       string(cluster.UID),
-		Neighbors: resolved.Neighbors,
-		Replies:   observed.Members,
-		Namespace: cluster.Namespace,
-		Consent:   cluster.Annotations[v1beta1.AnnotationForceMetaGroupChange],
-	}
-
-	for _, reply := range observed.Gateways {
-		s.Connected = slices.AppendSeq(s.Connected, maps.Keys(reply.Outbound))
-	}
-	return s
+// Member summarizes the replies of another member's servers.
+type Member struct {
+	// JetStream is true if any of them has JetStream, and MetaGroup if any has been in a meta group or is still starting.
+	JetStream, MetaGroup bool
 }
 
 // observeMembers asks the servers of the supercluster whether they have a meta group, if a server of this cluster is
 // missing and api is the system account.
 func observeMembers(
 	ctx context.Context, api API, spec v1beta1.NatsClusterSpec, responding int,
-) map[string]workload.Member {
+) map[string]Member {
 	system, ok := api.(interface {
 		DescribeAll(context.Context) []sysapi.Description
 	})
@@ -44,7 +31,7 @@ func observeMembers(
 		return nil
 	}
 
-	members := map[string]workload.Member{}
+	members := map[string]Member{}
 	for _, reply := range system.DescribeAll(ctx) {
 		server := reply.Server
 		meta := reply.Jsz.Meta
@@ -52,7 +39,7 @@ func observeMembers(
 		// A server with an empty log lists only itself. One that is recovering its data lists nothing.
 		joined := server.JetStream && (meta == nil || meta.Leader != "" || slices.ContainsFunc(meta.Replicas, other))
 		known := members[server.Cluster]
-		members[server.Cluster] = workload.Member{
+		members[server.Cluster] = Member{
 			JetStream: known.JetStream || server.JetStream, MetaGroup: known.MetaGroup || joined,
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -49,8 +49,7 @@ type Plan struct {
 // unschedulable blocks for each server whose next Pod could not be scheduled.
 func decide(snap observe.Snapshot, wanted Credentials, unschedulable map[string]wait.Wait, now time.Time) Plan {
 	isHealthy := snap.Settled.Settled && len(snap.Serving()) == len(snap.Known().Existing())
-	const overdue = false
-	isBusy := snap.Repairing() || rollout.Recovering(snap.Known(), snap.Settled, now, overdue)
+	isBusy := snap.Repairing() || disruption.Recovering(snap.Known(), snap.Settled, now, false /* overdue */)
 	mayRestart := isHealthy && !isBusy && !ptr.Deref(snap.Cluster.Spec.Rollout.Paused, false)
 
 	var plan Plan
@@ -128,7 +127,7 @@ func checkSafe(
 	}
 	restart := wait.Do("To restart it anyway, delete the Pod", wait.Kubectl("delete", server.Pod)...)
 
-	if lost := rollout.UrgentLoss(snap.Cluster, server, snap.Settled); len(lost) > 0 {
+	if lost := disruption.UrgentLoss(snap.Cluster, server, snap.Settled); len(lost) > 0 {
 		return closed("that would discard " + lost.Objects()).With(restart.Discarding(lost...))
 	}
 	if damaged := damage.CheckStop(snap, server); damaged.Blocks() {

@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -21,14 +21,16 @@ import (
 type Input struct {
 	// Cluster and Namespace identify the NatsCluster.
 	Cluster, Namespace string
-	// JetStream is true if the spec enables JetStream, or a server that the cluster takes back has it.
+	// JetStream is true if the spec enables JetStream, or a server that the cluster reclaims has it.
 	JetStream bool
 	// HasFinalizer and Deleting are true if the NatsCluster has the finalizer and a deletion timestamp, respectively.
 	HasFinalizer, Deleting bool
 	// NeverReady is true if no server has ever been ready. JetStream can then still be disabled.
 	NeverReady bool
-	// Forced is true if the force-delete annotation is set.
+	// Forced is true if the force-delete annotation permits the deletion.
 	Forced bool
+	// Annotations are those of the NatsCluster.
+	Annotations map[string]string
 	// Orphaned is true if the servers have StatefulSets but the cluster controls none, so that its deletion stops none.
 	Orphaned bool
 	// Servers holds the Kubernetes objects of each server.
@@ -184,18 +186,17 @@ func (in Input) block(w wait.Wait) Plan {
 
 func (in Input) force() consent.Consent {
 	return consent.Consent{
-		On:    consent.Object(v1beta1.KindNatsCluster, in.Namespace, in.Cluster, nil),
+		On:    consent.Object(v1beta1.KindNatsCluster, in.Namespace, in.Cluster, in.Annotations),
 		Key:   v1beta1.AnnotationForceDelete,
 		Token: consent.True,
 		Loss:  loss.Loss{loss.Whole("the streams without a PVC of NATS cluster", in.Cluster)},
 	}
 }
 
-// isForced reports whether force-delete has any value but "false". The API does not require a value.
+// isForced reports whether force-delete is "true" or empty. The admission policy on DELETE has the same rule.
 func isForced(cluster *v1beta1.NatsCluster) bool {
 	value, set := cluster.Annotations[v1beta1.AnnotationForceDelete]
-	hasNoValue := set && strings.TrimSpace(value) == ""
-	return hasNoValue || consent.Value(cluster, v1beta1.AnnotationForceDelete) != ""
+	return set && (value == "" || strings.TrimSpace(value) == consent.True)
 }
 
 // neverUp reports whether no server is running or has ever run. A server that has been ready can have run without ever
@@ -209,7 +210,7 @@ func (in Input) neverUp(servers observe.Servers) bool {
 
 // forcedLoss returns every stream that is not on a PVC.
 func forcedLoss(snap observe.Snapshot) loss.Loss {
-	lost := rollout.TotalLoss(snap, rollout.Ungated)
+	lost := disruption.TotalLoss(snap, disruption.Ungated)
 	servers := snap.Known().Running()
 	switch { // the observation counts only the streams with one replica
 	case len(servers) < 2:

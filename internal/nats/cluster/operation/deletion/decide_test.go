@@ -190,13 +190,16 @@ func TestSuperclusterKeepsItsQuorum(t *testing.T) {
 	}
 }
 
-func TestFalseDoesNotForceTheDeletion(t *testing.T) {
+func TestOnlyTrueOrAnEmptyValueForcesTheDeletion(t *testing.T) {
 	cluster := &v1beta1.NatsCluster{}
 	if isForced(cluster) {
 		t.Error("forced without the annotation")
 	}
 
-	for value, want := range map[string]bool{"": true, "true": true, "false": false, " False ": false} {
+	for value, want := range map[string]bool{
+		"": true, "true": true,
+		"false": false, " False ": false, "no": false, "0": false, "yes": false, "True": false, " ": false,
+	} {
 		cluster.Annotations = map[string]string{v1beta1.AnnotationForceDelete: value}
 		if isForced(cluster) != want {
 			t.Errorf("%q: want %t", value, want)

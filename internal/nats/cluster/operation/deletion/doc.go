@@ -7,7 +7,7 @@
 // one with only its PVC left while others run.
 //
 // A waiting deletion can be cancelled without stopping a server. Applying the manifest again makes Cancel replace the
-// NatsCluster with a new one, which takes the objects back (ADR 0039). An orphan deletion finishes at once.
+// NatsCluster with a new one, which reclaims the objects (ADR 0039). An orphan deletion finishes at once.
 //
 // Deleted servers remain in the meta group. A member of a supercluster therefore also waits until the online servers of
 // the other members are a majority of that group.
@@ -17,7 +17,7 @@
 // Crash: each action is one write, derived from observed state. Stale cache: the servers' objects are read from the API
 // server, and the write has a resourceVersion precondition. Two leaders: that precondition fails one of them.
 //
-// A crash in Cancel either repeats it, or leaves running servers that the next apply takes back.
+// A crash in Cancel either repeats it, or leaves running servers that the next apply reclaims.
 //
 // Three cases are not covered: a stream created between the last observation and the write, another member that was
 // deleted but still runs, and foreground deletion, where Kubernetes deletes dependents regardless of finalizers.

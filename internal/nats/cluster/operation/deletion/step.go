@@ -70,6 +70,7 @@ func newInput(ctx context.Context, env step.Env, snap observe.Snapshot) Input {
 		HasFinalizer: controllerutil.ContainsFinalizer(cluster, v1beta1.FinalizerJetStreamData),
 		Deleting:     !cluster.DeletionTimestamp.IsZero(),
 		Forced:       isForced(cluster),
+		Annotations:  cluster.Annotations,
 	}
 
 	in.Orphaned = in.Deleting && orphaned(snap)
@@ -135,7 +136,7 @@ func act(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, plan P
 		reason = "FinalizerAdded"
 		note = "Added the finalizer that blocks deletion while streams exist"
 	case in.Orphaned:
-		note = "Removed the finalizer: the servers keep running, and a NatsCluster with this name takes them back"
+		note = "Removed the finalizer: the servers keep running, and a NatsCluster with this name reclaims them"
 	case in.Forced:
 		reason = "DeletionForced"
 		note = "Removed the finalizer without checking for streams, as requested by " + v1beta1.AnnotationForceDelete

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
@@ -67,7 +68,7 @@ func Decide(in Input, now metav1.Time) Plan {
 		} else if in.isGone(name) {
 			plan.Gone = append(plan.Gone, name)
 		}
-		if removal.IsGivenUp(in.Cluster, name) && !in.stillJustifies(name) {
+		if observe.IsGivenUp(in.Cluster, name) && !in.stillJustifies(name) {
 			plan.Withdrawn = append(plan.Withdrawn, name)
 		}
 	}
@@ -141,9 +142,9 @@ func (in Input) isDown(server string) fact.Fact[bool] {
 // isBusy reports whether a replacement, removal or repair is dealing with the server.
 func (in Input) isBusy(server string) bool {
 	annotations := in.Cluster.Annotations
-	entry := ptr.Deref(removal.Find(in.Cluster.Status.Removals, server), v1beta1.RemovalStatus{})
+	entry := ptr.Deref(observe.FindRemoval(in.Cluster.Status.Removals, server), v1beta1.RemovalStatus{})
 	isRequested := annotations[v1beta1.AnnotationReplaceServer] == server && in.isSupported(server)
-	if isRequested || removal.IsGivenUp(in.Cluster, server) || entry.Phase == v1beta1.RemovalDeleting {
+	if isRequested || observe.IsGivenUp(in.Cluster, server) || entry.Phase == v1beta1.RemovalDeleting {
 		return true
 	}
 	if in.isGone(server) { // no other operation can end without the volume
@@ -158,7 +159,7 @@ func (in Input) isBusy(server string) bool {
 }
 
 func (in Input) isSupported(server string) bool {
-	return removal.WhyUnsupported(in.Cluster, server) == "" && in.NoSystemUser == ""
+	return render.WhyNotRemovable(in.Cluster, server) == "" && in.NoSystemUser == ""
 }
 
 // awaitsLostPeer reports whether a new server has joined, but its replacement cannot end because another is lost.

@@ -19,9 +19,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 )
 
 var start = time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
@@ -144,7 +144,7 @@ func seen(edit func(*v1beta1.ServerStatus)) change {
 	return func(in *Input) { edit(&in.Cluster.Status.Servers[1]) }
 }
 
-func consented(in *Input)    { in.Cluster.Status.Removals[0].AcceptDataLoss = new(true) }
+func consented(in *Input)    { in.Cluster.Status.Removals[0].AcceptServerLoss = new(true) }
 func disabled(in *Input)     { in.Cluster.Spec.AutomaticRecovery.Enabled = false }
 func paused(in *Input)       { in.Cluster.Spec.Rollout.Paused = new(true) }
 func stopped(in *Input)      { in.Stopped = true }
@@ -171,7 +171,7 @@ func expect(t *testing.T, cases map[string]expectation) {
 	t.Helper()
 	for name, tc := range cases {
 		plan := afterGracePeriod(tc.in)
-		gates := slices.DeleteFunc(wait.Names(plan.Waits), func(gate string) bool { return gate == "RecoveryGracePeriod" })
+		gates := slices.DeleteFunc(wait.Names(plan.Waits), func(gate string) bool { return gate == "GracePeriodEnded" })
 		got := strings.Join(gates, " ")
 		if plan.Request != nil {
 			got = string(plan.Request.Action) + " " + plan.Request.Member
@@ -203,7 +203,7 @@ func TestServerIsReplacedOnlyIfItIsLost(t *testing.T) {
 		"Node is gone":             {in: given(gone(1)), want: replaced},
 		"Node exists":              {in: given(down(1)), want: ""},
 		"Node is unknown":          {in: given(gone(1), unknown), want: "VolumeLocated"},
-		"policy is off":            {in: given(gone(1), disabled), want: "NodeGone"},
+		"policy is off":            {in: given(gone(1), disabled), want: "NodeExists"},
 		"peers still see it":       {in: given(gone(1), connected), want: "LostMemberDown"},
 		"it never joined":          {in: given(gone(1), connected, outside), want: replaced},
 		"its Pod is not collected": {in: given(gone(1), stalePod), want: "StreamsReported"},
@@ -211,19 +211,19 @@ func TestServerIsReplacedOnlyIfItIsLost(t *testing.T) {
 		"another is down":          {in: given(gone(1), down(4)), want: "OtherMembersUp Settled"},
 		"another is not created":   {in: given(gone(1), uncreated), want: "OtherMembersUp Ready"},
 		"a surplus server":         {in: given(gone(4), surplus), want: "Replace q-4"},
-		"no system user":           {in: given(gone(1), noSystemUser), want: "NodeGone RemovalSupported"},
-		"paused":                   {in: given(gone(1), paused), want: "NodeGone RolloutResumed"},
+		"no system user":           {in: given(gone(1), noSystemUser), want: "NodeExists RemovalSupported"},
+		"paused":                   {in: given(gone(1), paused), want: "NodeExists RolloutResumed"},
 		"spec is blocked":          {in: given(gone(1), stopped), want: "ReconcileContinues"},
 		"two are gone": {
 			in:   given(gone(1), gone(4)),
-			want: "NodeGone OnlyOneMemberLost Settled NodeGone OnlyOneMemberLost Settled",
+			want: "NodeExists OnlyOneMemberLost Settled NodeExists OnlyOneMemberLost Settled",
 		},
 	})
 }
 
 func TestServerIsReplacedOnlyIfNothingIsLost(t *testing.T) {
-	const needsUser = "NodeGone NothingOnlyThere"
-	const noMajority = "NodeGone IntactMajority"
+	const needsUser = "NodeExists NothingOnlyThere"
+	const noMajority = "NodeExists IntactMajority"
 	single := seen(func(s *v1beta1.ServerStatus) { s.UnreplicatedStreams = []string{"A/ONE"} })
 	consumer := seen(func(s *v1beta1.ServerStatus) { s.UnreplicatedConsumers = []string{"A/S/C"} })
 
@@ -274,7 +274,7 @@ func TestServerIsReplacedOnlyIfNothingIsLost(t *testing.T) {
 
 func TestOtherOperationsDelayAReplacementOnlyIfTheyCanEnd(t *testing.T) {
 	const others = "OtherMembersUp"
-	const interrupted = "NodeGone OtherMembersUp NoOperationInterrupted"
+	const interrupted = "NodeExists OtherMembersUp NoOperationInterrupted"
 	requested := annotated(v1beta1.AnnotationReplaceServer, "q-1")
 
 	refused := func(in *Input) { in.NoSystemUser = "no token" }
@@ -284,8 +284,8 @@ func TestOtherOperationsDelayAReplacementOnlyIfTheyCanEnd(t *testing.T) {
 
 	expect(t, map[string]expectation{
 		"just requested":         {in: given(gone(1), requested), want: ""},
-		"request is unsupported": {in: given(gone(1), requested, noSystemUser), want: "NodeGone RemovalSupported"},
-		"request lacks a user":   {in: given(gone(1), requested, refused), want: "NodeGone RemovalSupported"},
+		"request is unsupported": {in: given(gone(1), requested, noSystemUser), want: "NodeExists RemovalSupported"},
+		"request lacks a user":   {in: given(gone(1), requested, refused), want: "NodeExists RemovalSupported"},
 		"already given up":       {in: given(gone(1), removing("q-1", v1beta1.RemovalRequested), consented), want: ""},
 		"being deleted":          {in: given(gone(1), removing("q-1", v1beta1.RemovalDeleting)), want: ""},
 		"request lacks consent":  {in: given(gone(1), removing("q-1", v1beta1.RemovalRequested)), want: replaced},
@@ -301,7 +301,7 @@ func TestOtherOperationsDelayAReplacementOnlyIfTheyCanEnd(t *testing.T) {
 		"another is removed":      {in: given(gone(1), removing("q-4", v1beta1.RemovalRemoved)), want: interrupted},
 		"another has rejoined":    {in: given(gone(1), rejoining), want: replaced},
 		"another has not":         {in: given(gone(1), rejoining, notJoined), want: others + " Settled"},
-		"another is repaired":     {in: given(gone(1), repairing("q-4"), begun), want: interrupted + " OtherOperation"},
+		"another is repaired":     {in: given(gone(1), repairing("q-4"), begun), want: interrupted + " NoOtherOperation"},
 		"another repair is asked": {in: given(gone(1), annotated(v1beta1.AnnotationRepairServer, "q-4")), want: others},
 	})
 }
@@ -337,7 +337,7 @@ func TestReplicaIsRepairedOnlyIfThatNeedsNoChoice(t *testing.T) {
 		},
 		"a memory stream": {in: given(holes, cache), want: "NothingOnlyThere"},
 		"a replica was chosen": {
-			in:   given(holes, annotated(v1beta1.AnnotationKeepReplica, "x:q-0")),
+			in:   given(holes, annotated(v1beta1.AnnotationAcceptKeptReplica, "x:q-0")),
 			want: "NoReplicaChosen",
 		},
 		"standalone volume":    {in: given(holes, standalone), want: "RepairSupported"},

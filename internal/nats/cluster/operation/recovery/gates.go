@@ -11,10 +11,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -29,7 +29,8 @@ var (
 	// gateCurrent waits for the other replicas of a server's streams to be current and to agree, before automatic
 	// recovery relies on them.
 	gateCurrent = wait.Gate{Name: "SurvivorsCurrent", Patience: wait.Startup}
-	// gateNoChoice waits for the user to remove the keep-replica annotation. Automatic recovery chooses no replica.
+	// gateNoChoice waits for the user to remove the accept-kept-replica annotation. Automatic recovery chooses no
+	// replica.
 	gateNoChoice = wait.Gate{Name: "NoReplicaChosen"}
 	// gateNoOperation waits for the user, because a server was lost during the evacuation or repair of another, which
 	// cannot end without it.
@@ -65,7 +66,7 @@ func (in Input) checkNoOperation(lost string) wait.Wait {
 			wait.Do("Cancel that repair first", append(in.pluginCommand("repair", repair.Server), "--cancel")...))
 	}
 
-	active := removal.Active(in.Cluster.Status.Removals)
+	active := observe.ActiveRemoval(in.Cluster.Status.Removals)
 	if active == nil || active.Name == lost {
 		return wait.Wait{}
 	}
@@ -85,7 +86,7 @@ func (in Input) checkRepair(server observe.Server) []wait.Wait {
 		paused = step.Paused(in.Cluster)
 	}
 
-	lost := rollout.Loss(in.Cluster, server, in.Settled, rollout.Gated)
+	lost := disruption.Loss(in.Cluster, server, in.Settled, disruption.Gated)
 	return wait.Closed(
 		paused,
 		repair.CheckSupported(server),
@@ -106,7 +107,7 @@ func (in Input) checkReconciled() wait.Wait {
 
 // checkNoChoice keeps the user's choice of a replica from becoming part of an automatic request.
 func (in Input) checkNoChoice() wait.Wait {
-	const key = v1beta1.AnnotationKeepReplica
+	const key = v1beta1.AnnotationAcceptKeptReplica
 	return gateNoChoice.If(in.Cluster.Annotations[key] != "", "repairs are not automatic while "+key+" is set").With(
 		wait.Do("Remove the annotation", wait.Kubectl("annotate", in.Cluster, key+"-")...))
 }

@@ -27,11 +27,11 @@ func (in Input) findObstacles() (obstacles []string) {
 	}
 
 	const noServer = "No server would be replaced, because "
-	if why := removal.WhyUnsupported(cluster, render.ServerName(cluster.Name, 0)); why != "" {
+	if why := render.WhyNotRemovable(cluster, render.ServerName(cluster.Name, 0)); why != "" {
 		return []string{noServer + why}
 	}
 	if in.NoSystemUser != "" {
-		return []string{noServer + removal.DescribeNoSystemUser(in.NoSystemUser)}
+		return []string{noServer + render.DescribeNoSystemUser(in.NoSystemUser)}
 	}
 	if ptr.Deref(cluster.Spec.Rollout.Paused, false) {
 		obstacles = append(obstacles, noServer+"spec.rollout.paused is true")

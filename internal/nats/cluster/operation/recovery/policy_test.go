@@ -43,9 +43,9 @@ func TestOnlyNamedUnreplicatedDataIsDiscarded(t *testing.T) {
 	expect(t, map[string]expectation{
 		"a stream":          {in: given(gone(1), discarding, singles(1)), want: replaced},
 		"a consumer":        {in: given(gone(1), discarding, consumer), want: replaced},
-		"too many to name":  {in: given(gone(1), discarding, singles(fullInventory)), want: "NodeGone NothingOnlyThere"},
+		"too many to name":  {in: given(gone(1), discarding, singles(fullInventory)), want: "NodeExists NothingOnlyThere"},
 		"unknown inventory": {in: given(gone(1), discarding, singles(1), unlisted), want: "LostStreamsListed"},
-		"no majority":       {in: given(gone(1), discarding, stream(2, "q-0", "q-1")), want: "NodeGone IntactMajority"},
+		"no majority":       {in: given(gone(1), discarding, stream(2, "q-0", "q-1")), want: "NodeExists IntactMajority"},
 		"a survivor copies": {in: given(gone(1), discarding, lagging), want: "SurvivorsCurrent"},
 	})
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/transaction"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -122,7 +122,7 @@ func (a Actor) perform(ctx context.Context, cluster *v1beta1.NatsCluster, plan *
 
 // deletePVC deletes the server's PVC. The volume of a server that was not evacuated must be retained first.
 func (a Actor) deletePVC(ctx context.Context, cluster *v1beta1.NatsCluster, plan *Plan, server observe.Server) error {
-	if Find(plan.Journal, server.Name).AcceptDataLoss != nil {
+	if observe.FindRemoval(plan.Journal, server.Name).AcceptServerLoss != nil {
 		w, err := localvolume.Retain(ctx, a.Client, a.Live, server.PVC)
 		plan.Wait = w
 		if err != nil || w.Blocks() {
@@ -136,18 +136,18 @@ func (a Actor) deletePVC(ctx context.Context, cluster *v1beta1.NatsCluster, plan
 func Record(recorder events.Recorder, cluster *v1beta1.NatsCluster, before []v1beta1.RemovalStatus) {
 	after := cluster.Status.Removals
 	for _, entry := range after {
-		if old := Find(before, entry.Name); old != nil && old.Phase == entry.Phase {
+		if old := observe.FindRemoval(before, entry.Name); old != nil && old.Phase == entry.Phase {
 			continue
 		}
 		recorder.Action(cluster, nil, "RemovalStep", string(entry.Phase),
 			fmt.Sprintf("Server %s entered removal phase %s", entry.Name, entry.Phase))
-		if entry.Phase == v1beta1.RemovalDeleting && entry.AcceptDataLoss != nil {
+		if entry.Phase == v1beta1.RemovalDeleting && entry.AcceptServerLoss != nil {
 			recorder.Discard(cluster, nil, CauseAcknowledged, Loss(cluster, entry.Name, entry.VolumeUID))
 		}
 	}
 
 	for _, entry := range before {
-		if Find(after, entry.Name) != nil {
+		if observe.FindRemoval(after, entry.Name) != nil {
 			continue
 		}
 

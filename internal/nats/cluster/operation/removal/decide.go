@@ -87,16 +87,6 @@ const tombstone = 5 * time.Minute
 // cordonDelay allows for the tag to reach the meta leader, and for streams that were placed before that to appear.
 const cordonDelay = 3 * time.Second
 
-// Active returns the entry of the removal in progress, or nil.
-func Active(journal []v1beta1.RemovalStatus) *v1beta1.RemovalStatus {
-	return lists.Find(journal, func(r v1beta1.RemovalStatus) bool { return r.Phase != v1beta1.RemovalRequested })
-}
-
-// Find returns the entry of the named server, or nil.
-func Find(journal []v1beta1.RemovalStatus, server string) *v1beta1.RemovalStatus {
-	return lists.Find(journal, func(r v1beta1.RemovalStatus) bool { return r.Name == server })
-}
-
 // Decide returns the next step.
 func Decide(in Input, now metav1.Time) Plan {
 	in = in.WithInventories()
@@ -140,7 +130,7 @@ type view struct {
 // choose returns the server in progress, or else the next one: requests first, since an unhealthy server blocks all
 // others, then surplus servers and outdated ones, each from the highest ordinal down. The meta leader is replaced last.
 func (v *view) choose() string {
-	if active := Active(v.journal); active != nil {
+	if active := observe.ActiveRemoval(v.journal); active != nil {
 		return active.Name
 	}
 	if len(v.journal) > 0 {
@@ -169,10 +159,10 @@ func (v *view) choose() string {
 
 // whyNotRemovable returns why the spec or the lack of a system user rules out removing the server, or "".
 func (in Input) whyNotRemovable(server string) string {
-	if why := WhyUnsupported(in.Cluster, server); why != "" {
+	if why := render.WhyNotRemovable(in.Cluster, server); why != "" {
 		return why
 	}
-	return DescribeNoSystemUser(in.NoSystemUser)
+	return render.DescribeNoSystemUser(in.NoSystemUser)
 }
 
 // step returns the plan for the phase that the server is in.
@@ -188,7 +178,7 @@ func (v *view) step() Plan {
 			wait.Do("Let the controller reach the client port"))}
 	}
 
-	entry := Find(v.journal, v.server.Name)
+	entry := observe.FindRemoval(v.journal, v.server.Name)
 	switch {
 	case entry == nil || entry.Phase == v1beta1.RemovalRequested:
 		return v.start()
@@ -207,11 +197,11 @@ func (v *view) step() Plan {
 
 // enter moves the server to a new phase.
 func (v *view) enter(phase v1beta1.RemovalPhase) Plan {
-	if Find(v.journal, v.server.Name) == nil {
+	if observe.FindRemoval(v.journal, v.server.Name) == nil {
 		v.journal = append(v.journal, v1beta1.RemovalStatus{Name: v.server.Name})
 	}
 
-	entry := Find(v.journal, v.server.Name)
+	entry := observe.FindRemoval(v.journal, v.server.Name)
 	entry.Phase = phase
 	entry.Since = v.now
 	if phase == v1beta1.RemovalDeleting {

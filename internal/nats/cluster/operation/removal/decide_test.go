@@ -88,7 +88,7 @@ func requested(server string) change { return annotated(v1beta1.AnnotationReplac
 func acknowledged(server string) change {
 	return func(in *Input) {
 		requested(server)(in)
-		annotated(v1beta1.AnnotationAcceptDataLoss, Acknowledgement(in.Cluster, in.Servers.Get(server)).Token)(in)
+		annotated(v1beta1.AnnotationAcceptServerLoss, Acknowledgement(in.Cluster, in.Servers.Get(server)).Token)(in)
 	}
 }
 
@@ -438,7 +438,7 @@ func expectDecisions(t *testing.T, cases map[string]decideCase) {
 	for name, tc := range cases {
 		plan := Decide(tc.in, now)
 		var phase v1beta1.RemovalPhase
-		if entry := Find(plan.Journal, plan.Server); entry != nil {
+		if entry := observe.FindRemoval(plan.Journal, plan.Server); entry != nil {
 			phase = entry.Phase
 		}
 		got := strings.TrimSpace(fmt.Sprintln(plan.Server, phase, plan.Action))
@@ -478,15 +478,15 @@ func TestConsentEndsWhenTheServerReturns(t *testing.T) {
 	in := given()
 	in.Cluster = given(lost(3)).Cluster
 	plan := Decide(in, now)
-	if plan.Journal[0].AcceptDataLoss != nil {
-		t.Errorf("plan.Journal[0].AcceptDataLoss = %v, want nil", plan.Journal[0].AcceptDataLoss)
+	if plan.Journal[0].AcceptServerLoss != nil {
+		t.Errorf("plan.Journal[0].AcceptServerLoss = %v, want nil", plan.Journal[0].AcceptServerLoss)
 	}
 	if plan.Action != "" {
 		t.Errorf("plan.Action = %q, want it empty", plan.Action)
 	}
 
 	unobserved := func(in *Input) { in.Settled = settled.NotObserved("no connection") }
-	if given(unobserved, acknowledged("q-3")).Cluster.Status.Removals[0].AcceptDataLoss != nil {
+	if given(unobserved, acknowledged("q-3")).Cluster.Status.Removals[0].AcceptServerLoss != nil {
 		t.Error("a failed observation counts as a dead server")
 	}
 }
@@ -496,9 +496,9 @@ func TestLossStaysOnRecordAfterTheRemoval(t *testing.T) {
 		"old server responds": given(phase(v1beta1.RemovalDeleting), outside),
 		"new server joined":   given(phase(v1beta1.RemovalRejoining), replacing, moving),
 	} {
-		in.Cluster.Status.Removals[0].AcceptDataLoss = new(true)
-		if plan := Decide(in, now); plan.Journal[0].AcceptDataLoss == nil {
-			t.Errorf("%s: plan.Journal[0].AcceptDataLoss = nil, want a value; plan = %+v", name, plan)
+		in.Cluster.Status.Removals[0].AcceptServerLoss = new(true)
+		if plan := Decide(in, now); plan.Journal[0].AcceptServerLoss == nil {
+			t.Errorf("%s: plan.Journal[0].AcceptServerLoss = nil, want a value; plan = %+v", name, plan)
 		}
 	}
 }
@@ -533,8 +533,8 @@ func TestSpareServer(t *testing.T) {
 		if plan.Spare != tc.spare {
 			t.Errorf("%s: plan.Spare = %q, want %q", name, plan.Spare, tc.spare)
 		}
-		if got := Active(plan.Journal); (got != nil) != tc.active {
-			t.Errorf("%s: Active(plan.Journal) = %+v, want a value: %t", name, got, tc.active)
+		if got := observe.ActiveRemoval(plan.Journal); (got != nil) != tc.active {
+			t.Errorf("%s: active removal = %+v, want a value: %t", name, got, tc.active)
 		}
 	}
 }
@@ -618,16 +618,16 @@ func TestAcknowledgementNamesAPendingLoss(t *testing.T) {
 			ignored: "is pending",
 		},
 	} {
-		tc.in.Cluster.Annotations = map[string]string{v1beta1.AnnotationAcceptDataLoss: tc.value}
+		tc.in.Cluster.Annotations = map[string]string{v1beta1.AnnotationAcceptServerLoss: tc.value}
 		got := ReadRequests(tc.in, now)
-		entry := Find(got.Journal, "q-3")
-		accepted := entry != nil && entry.AcceptDataLoss != nil
+		entry := observe.FindRemoval(got.Journal, "q-3")
+		accepted := entry != nil && entry.AcceptServerLoss != nil
 		if accepted != (tc.ignored == "") {
 			t.Errorf("%s: accepted = %t, want %t", name, accepted, tc.ignored == "")
 		}
-		if !strings.Contains(got.Ignored["AcceptDataLossIgnored"], tc.ignored) {
-			t.Errorf(`%s: got.Ignored["AcceptDataLossIgnored"] = %q, want it to contain %q`,
-				name, got.Ignored["AcceptDataLossIgnored"], tc.ignored)
+		if !strings.Contains(got.Ignored["AcceptServerLossIgnored"], tc.ignored) {
+			t.Errorf(`%s: got.Ignored["AcceptServerLossIgnored"] = %q, want it to contain %q`,
+				name, got.Ignored["AcceptServerLossIgnored"], tc.ignored)
 		}
 		if len(got.Consumed) != 1 {
 			t.Errorf("%s: len(got.Consumed) = %v, want 1: %q", name, len(got.Consumed), got.Consumed)
@@ -661,8 +661,8 @@ func TestConsentCoversOneOutageOfOneVolume(t *testing.T) {
 		for _, at := range []v1beta1.RemovalPhase{v1beta1.RemovalRequested, v1beta1.RemovalRemoved} {
 			plan := Decide(given(phase(at), lost(3), later), now)
 			entry := plan.Journal[0]
-			if entry.AcceptDataLoss != nil {
-				t.Errorf("%s in phase %s: entry.AcceptDataLoss = %v, want nil", name, at, entry.AcceptDataLoss)
+			if entry.AcceptServerLoss != nil {
+				t.Errorf("%s in phase %s: entry.AcceptServerLoss = %v, want nil", name, at, entry.AcceptServerLoss)
 			}
 			if entry.Phase != at {
 				t.Errorf("%s in phase %s: entry.Phase = %q, want %q", name, at, entry.Phase, at)

@@ -49,44 +49,13 @@ var (
 	GateReadmitted = wait.Gate{Name: "ServerReadmitted", Patience: wait.Startup}
 )
 
-// WhyUnsupported returns why the cluster's spec does not allow removing the server, or "".
-func WhyUnsupported(cluster *v1beta1.NatsCluster, server string) string {
-	switch spec := cluster.Spec; {
-	case spec.JetStream == nil:
-		return "a server without JetStream has no volume to replace; delete its Pod instead"
-	case spec.Replicas == 1:
-		return "a standalone server has no peer to move its streams to; back them up and restore them in a new NatsCluster"
-	case !render.HasSystemUser(spec):
-		return DescribeNoSystemUser(render.WhyNoSystemUser(spec))
-	case spec.Replicas == 2 && slices.Contains(render.ServerNames(cluster), server):
-		return "a replacement needs at least three servers; raise spec.replicas first"
-	}
-	return ""
-}
-
-// DescribeNoSystemUser turns render.Output.NoSystemUser into the reason why no server can be removed, or "".
-func DescribeNoSystemUser(advice string) string {
-	if advice == "" {
-		return ""
-	}
-	return "moving streams needs a system user; " + advice
-}
-
-// WhyNotReplaceable returns why the cluster's servers cannot be replaced, or "".
-func WhyNotReplaceable(cluster *v1beta1.NatsCluster, rendered render.Output) string {
-	if why := WhyUnsupported(cluster, render.ServerName(cluster.Name, 0)); why != "" {
-		return why
-	}
-	return DescribeNoSystemUser(rendered.NoSystemUser)
-}
-
 // planned reports whether the cluster still needs the server, which makes its removal a replacement.
 func (v *view) planned() bool { return slices.Contains(render.ServerNames(v.Cluster), v.server.Name) }
 
 // isLost reports whether the user has given up the server's data, and Kubernetes confirms that it cannot start.
 func (v *view) isLost(name string) bool {
-	entry := Find(v.journal, name)
-	return entry != nil && ptr.Deref(entry.AcceptDataLoss, false) && v.cannotRun(name)
+	entry := observe.FindRemoval(v.journal, name)
+	return entry != nil && ptr.Deref(entry.AcceptServerLoss, false) && v.cannotRun(name)
 }
 
 // cannotRun reports whether the server is silent and will not start without a change. Its volume may well be intact.
@@ -182,8 +151,8 @@ func (v *view) checkStart() wait.Wait {
 	case v.isLost(v.server.Name):
 		return v.checkSafe()
 	case v.RestartDue && v.planned():
-		return step.GateQueued.Closed("waiting for the rolling restart")
-	case Find(v.journal, v.server.Name) == nil: // only the user can choose a server that is not ready
+		return step.GateTurn.Closed("waiting for the rolling restart")
+	case observe.FindRemoval(v.journal, v.server.Name) == nil: // only the user can choose a server that is not ready
 		return step.First(v.checkSafe(), v.checkAvailable(v.server.Name), v.checkReplicaCounts())
 	}
 	return step.First(v.checkSafe(), v.checkStillServing(), v.checkReplicaCounts())
@@ -198,7 +167,7 @@ func (v *view) checkStillServing() wait.Wait {
 		return wait.Wait{}
 	}
 
-	requestedAt := Find(v.journal, v.server.Name).Since
+	requestedAt := observe.FindRemoval(v.journal, v.server.Name).Since
 	hasChanged := pod.DeletionTimestamp != nil || slices.ContainsFunc(pod.Status.Conditions,
 		func(c corev1.PodCondition) bool {
 			return c.Type == corev1.PodReady && requestedAt.Before(&c.LastTransitionTime)
@@ -283,7 +252,7 @@ func (v *view) checkOtherServers() wait.Wait {
 func (v *view) checkDamage() wait.Wait {
 	switch {
 	case observe.RepairBegun(v.Cluster):
-		return step.GateQueued.Closed("waiting for the repair")
+		return step.GateTurn.Closed("waiting for the repair")
 	case v.isLost(v.server.Name):
 		return wait.Wait{}
 	}
@@ -341,7 +310,7 @@ func (v *view) unreachableWait() wait.Wait {
 		v.server.WhyNotServing())
 	w := gate.Closed(cause).On(name).With(wait.Do("Let its Pod start, for example by uncordoning its Node"))
 
-	if entry := Find(v.journal, name); entry != nil && ptr.Deref(entry.AcceptDataLoss, false) {
+	if entry := observe.FindRemoval(v.journal, name); entry != nil && ptr.Deref(entry.AcceptServerLoss, false) {
 		return w.With(wait.Do("If its Kubernetes node is lost for good, delete the Node, so that Kubernetes reports that " +
 			"it cannot start").Discarding(Loss(v.Cluster, name, entry.VolumeUID)...))
 	}

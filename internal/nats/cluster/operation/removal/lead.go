@@ -53,7 +53,7 @@ func (in Input) followedStreams(server string) []settled.Group {
 func (in Input) trustLeaders(server observe.Server) consent.Consent {
 	return consent.Consent{
 		On:    in.Cluster,
-		Key:   natsv1beta1.AnnotationForceUnverified,
+		Key:   natsv1beta1.AnnotationAcceptUnverifiedReplicas,
 		Token: volumeUID(in.Cluster, server),
 		List:  true,
 		Loss:  loss.Loss{loss.Unknown("server", server.Name, "message")},

@@ -39,7 +39,9 @@ func TestLeavingServerLeadsFirst(t *testing.T) {
 		"reported": {change: func(in *Input, _ *group) {
 			in.Cluster.Status.DamagedStreams = []v1beta1.DamagedStream{{GroupReference: id, Damaged: []string{"q-3"}}}
 		}},
-		"consent": {change: func(in *Input, _ *group) { annotated(natsv1beta1.AnnotationForceUnverified, "vol")(in) }},
+		"consent": {change: func(in *Input, _ *group) {
+			annotated(natsv1beta1.AnnotationAcceptUnverifiedReplicas, "vol")(in)
+		}},
 	} {
 		in := given()
 		g := group{Leader: "q-0", Replicas: []replicas.Replica{
@@ -66,7 +68,7 @@ func TestLeavingServerLeadsFirst(t *testing.T) {
 
 func TestTrustingTheLeadersKeepsOtherServersInTheList(t *testing.T) {
 	in := given()
-	annotated(natsv1beta1.AnnotationForceUnverified, "other")(&in)
+	annotated(natsv1beta1.AnnotationAcceptUnverifiedReplicas, "other")(&in)
 	in.Settled.Servers["q-3"] = settled.ServerFacts{Streams: []settled.StoredStream{{Account: "A", Name: "S"}}}
 	in.Settled.Replicas = map[settled.Group]replicas.Group{{Account: "A", Stream: "S"}: {
 		Leader: "q-0", Replicas: []replicas.Replica{{Server: "q-3", Contents: replicas.Sample(1, 1, 1)}, {Server: "q-0"}},
@@ -74,7 +76,7 @@ func TestTrustingTheLeadersKeepsOtherServersInTheList(t *testing.T) {
 	remedies := in.checkLeaders(in.Servers[3], nil).Remedies
 	got := remedies[len(remedies)-1].Command
 
-	if !slices.Contains(got, natsv1beta1.AnnotationForceUnverified+"=other,vol") {
+	if !slices.Contains(got, natsv1beta1.AnnotationAcceptUnverifiedReplicas+"=other,vol") {
 		t.Errorf("the command is %q", got)
 	}
 }
@@ -137,7 +139,7 @@ func TestReplicasAreVerifiedAfterTheRemovalBegins(t *testing.T) {
 		"damaged":    {result: common.Damaged, started: 11, image: "i", want: GateVerified},
 	} {
 		in := given()
-		annotated(natsv1beta1.AnnotationForceUnverified, tc.trusted)(&in)
+		annotated(natsv1beta1.AnnotationAcceptUnverifiedReplicas, tc.trusted)(&in)
 		in.Servers[0].Pod.Spec.Containers = []corev1.Container{{Name: "scrub-store", Image: tc.image}}
 		in.Settled.Servers["q-3"] = settled.ServerFacts{Streams: []settled.StoredStream{{Name: "S"}}}
 		in.Settled.Replicas = map[settled.Group]replicas.Group{{Stream: "S"}: {

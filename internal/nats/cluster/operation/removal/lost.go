@@ -18,8 +18,8 @@ import (
 // LostRequest returns the annotations that request the replacement of a lost server.
 func LostRequest(cluster *v1beta1.NatsCluster, server observe.Server) map[string]string {
 	return map[string]string{
-		v1beta1.AnnotationReplaceServer:  server.Name,
-		v1beta1.AnnotationAcceptDataLoss: Acknowledgement(cluster, server).Token,
+		v1beta1.AnnotationReplaceServer:    server.Name,
+		v1beta1.AnnotationAcceptServerLoss: Acknowledgement(cluster, server).Token,
 	}
 }
 
@@ -41,7 +41,7 @@ func ReplaceRemedy(cluster *v1beta1.NatsCluster, server, text string) wait.Remed
 // Input.Withdrawn lacks the server.
 func AutomaticRequest(cluster *v1beta1.NatsCluster, server observe.Server) map[string]string {
 	request := LostRequest(cluster, server)
-	request[v1beta1.AnnotationAcceptDataLoss] = WholeVolume(cluster, server).Token + ":" + ScopeAutomatic
+	request[v1beta1.AnnotationAcceptServerLoss] = WholeVolume(cluster, server).Token + ":" + ScopeAutomatic
 	return request
 }
 
@@ -63,13 +63,8 @@ func CheckLost(in Input, server string, now metav1.Time) wait.Wait {
 	return v.step().Wait
 }
 
-// IsGivenUp reports whether the loss of the server's present volume has been acknowledged.
-func IsGivenUp(cluster *v1beta1.NatsCluster, server string) bool {
-	return isPending(cluster.Status.Removals, server) && Find(cluster.Status.Removals, server).AcceptDataLoss != nil
-}
-
 // CauseAcknowledged is the cause of a Loss.
-const CauseAcknowledged = "the loss was acknowledged with " + v1beta1.AnnotationAcceptDataLoss
+const CauseAcknowledged = "the loss was acknowledged with " + v1beta1.AnnotationAcceptServerLoss
 
 // Loss returns what removing the server without evacuation discards. volume is the UID of its storage.
 //
@@ -118,7 +113,7 @@ func wholeVolume(server string) loss.Item {
 func (v *view) withdrawConsent() bool {
 	var cleared bool
 	for i, entry := range v.journal {
-		if entry.AcceptDataLoss == nil || v.isRemoved(entry) {
+		if entry.AcceptServerLoss == nil || v.isRemoved(entry) {
 			continue
 		}
 
@@ -126,7 +121,7 @@ func (v *view) withdrawConsent() bool {
 		pvc := v.Servers.Get(entry.Name).PVC
 		hasOtherPVC := pvc != nil && string(pvc.UID) != entry.VolumeUID
 		if answers || hasOtherPVC || v.exceedsScope(entry) {
-			v.journal[i].AcceptDataLoss = nil
+			v.journal[i].AcceptServerLoss = nil
 			v.journal[i].VolumeUID = ""
 			v.journal[i].Scope = ""
 			v.journal[i].LostStreams = nil
@@ -141,7 +136,7 @@ func (v *view) withdrawConsent() bool {
 
 // isObsolete reports whether the entry was only for a lost server, which has returned before anything happened to it.
 func (v *view) isObsolete(entry v1beta1.RemovalStatus) bool {
-	hasReturned := ptr.Deref(entry.OnlyIfLost, false) && entry.AcceptDataLoss == nil
+	hasReturned := ptr.Deref(entry.OnlyIfLost, false) && entry.AcceptServerLoss == nil
 	mayBeRemoved := entry.Phase == v1beta1.RemovalRemoved && !v.Placement.Meta.Includes(entry.Name)
 	wasRemoved := entry.RejoinAfter != nil
 	return hasReturned && !mayBeRemoved && !wasRemoved

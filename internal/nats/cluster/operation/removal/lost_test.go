@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -88,10 +89,10 @@ func TestLostRequestIsAcceptedWholeOrNotAtAll(t *testing.T) {
 		},
 	} {
 		tc.in.Cluster.Annotations = map[string]string{
-			v1beta1.AnnotationReplaceServer: "q-3", v1beta1.AnnotationAcceptDataLoss: tc.token,
+			v1beta1.AnnotationReplaceServer: "q-3", v1beta1.AnnotationAcceptServerLoss: tc.token,
 		}
 		got := ReadRequests(tc.in, now)
-		entry := Find(got.Journal, "q-3")
+		entry := observe.FindRemoval(got.Journal, "q-3")
 
 		if len(got.Consumed) != tc.consumed {
 			t.Errorf("%s: len(got.Consumed) = %v, want %v: %q", name, len(got.Consumed), tc.consumed, got.Consumed)
@@ -99,8 +100,8 @@ func TestLostRequestIsAcceptedWholeOrNotAtAll(t *testing.T) {
 		if (entry != nil) != tc.entry {
 			t.Errorf("%s: entry = %+v, want a value: %t", name, entry, tc.entry)
 		}
-		if entry != nil && (entry.AcceptDataLoss != nil) != tc.consented {
-			t.Errorf("%s: AcceptDataLoss = %v, want a value: %t", name, entry.AcceptDataLoss, tc.consented)
+		if entry != nil && (entry.AcceptServerLoss != nil) != tc.consented {
+			t.Errorf("%s: AcceptServerLoss = %v, want a value: %t", name, entry.AcceptServerLoss, tc.consented)
 		}
 		if entry != nil && (entry.OnlyIfLost != nil) != tc.condition {
 			t.Errorf("%s: OnlyIfLost = %v, want a value: %t", name, entry.OnlyIfLost, tc.condition)
@@ -183,13 +184,13 @@ func TestLossIsEmptyOnlyWithEvidence(t *testing.T) {
 func TestOnlyAnAcknowledgedServerIsGivenUp(t *testing.T) {
 	lost := given(keptInSpec, silent("q-3"), lostRequest).Cluster
 	onlyRequested := given(keptInSpec, requested("q-3"), silent("q-3")).Cluster
-	if !IsGivenUp(lost, "q-3") {
+	if !observe.IsGivenUp(lost, "q-3") {
 		t.Error(`IsGivenUp(lost, "q-3") = false, want true`)
 	}
-	if IsGivenUp(lost, "q-1") {
+	if observe.IsGivenUp(lost, "q-1") {
 		t.Error(`IsGivenUp(lost, "q-1") = true, want false`)
 	}
-	if IsGivenUp(onlyRequested, "q-3") {
+	if observe.IsGivenUp(onlyRequested, "q-3") {
 		t.Error(`IsGivenUp(onlyRequested, "q-3") = true, want false`)
 	}
 }
@@ -227,10 +228,10 @@ func TestConsentIsWithdrawnBehindOtherEntries(t *testing.T) {
 		in := given(keptInSpec, outside, tc.meta)
 		v := view{Input: in, journal: []v1beta1.RemovalStatus{
 			{Name: "q-1", Phase: v1beta1.RemovalRequested},
-			{Name: "q-3", Phase: v1beta1.RemovalRemoved, VolumeUID: "vol", AcceptDataLoss: new(true)},
+			{Name: "q-3", Phase: v1beta1.RemovalRemoved, VolumeUID: "vol", AcceptServerLoss: new(true)},
 		}}
 
-		if changed := v.withdrawConsent(); changed != tc.withdrawn || (v.journal[1].AcceptDataLoss == nil) != tc.withdrawn {
+		if changed := v.withdrawConsent(); changed != tc.withdrawn || (v.journal[1].AcceptServerLoss == nil) != tc.withdrawn {
 			t.Errorf("%s: changed %t, %+v", name, changed, v.journal)
 		}
 	}

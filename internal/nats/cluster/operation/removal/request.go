@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
-// Requests is the controller's response to the replace-server and accept-data-loss annotations.
+// Requests is the controller's response to the replace-server and accept-server-loss annotations.
 type Requests struct {
 	// Journal is the new status.removals. It must be written before the Consumed annotations are removed.
 	Journal  []v1beta1.RemovalStatus
@@ -32,8 +32,8 @@ type Requests struct {
 func ReadRequests(in Input, now metav1.Time) Requests {
 	r := Requests{Journal: slices.Clone(in.Cluster.Status.Removals), Ignored: map[string]string{}}
 	name, requested := in.Cluster.Annotations[v1beta1.AnnotationReplaceServer]
-	token, acknowledged := in.Cluster.Annotations[v1beta1.AnnotationAcceptDataLoss]
-	isLostRequest := requested && strings.HasPrefix(token, name+":") && !isPending(r.Journal, name)
+	token, acknowledged := in.Cluster.Annotations[v1beta1.AnnotationAcceptServerLoss]
+	isLostRequest := requested && strings.HasPrefix(token, name+":") && !observe.HasPendingRemoval(r.Journal, name)
 
 	// A failed observation does not show whether the server responds, so an acknowledgement waits for the next one.
 	if isLostRequest && !in.Settled.Known {
@@ -65,14 +65,15 @@ func ReadRequests(in Input, now metav1.Time) Requests {
 		return r
 	}
 
-	r.Consumed = append(r.Consumed, v1beta1.AnnotationAcceptDataLoss)
+	r.Consumed = append(r.Consumed, v1beta1.AnnotationAcceptServerLoss)
 	why := r.acknowledge(in, now)
 	if why != "" {
-		r.Ignored["AcceptDataLossIgnored"] = fmt.Sprintf("Ignored and removed %s: %s.", v1beta1.AnnotationAcceptDataLoss, why)
+		r.Ignored["AcceptServerLossIgnored"] = fmt.Sprintf("Ignored and removed %s: %s.",
+			v1beta1.AnnotationAcceptServerLoss, why)
 	}
 
 	if isLostRequest && why == "" {
-		Find(r.Journal, name).OnlyIfLost = new(true)
+		observe.FindRemoval(r.Journal, name).OnlyIfLost = new(true)
 	} else if isLostRequest {
 		r.Journal = slices.Clone(in.Cluster.Status.Removals)
 		r.Server = ""
@@ -80,18 +81,12 @@ func ReadRequests(in Input, now metav1.Time) Requests {
 	return r
 }
 
-// isPending reports whether the journal has a removal of the server's present volume.
-func isPending(journal []v1beta1.RemovalStatus, server string) bool {
-	entry := Find(journal, server)
-	return entry != nil && entry.Phase != v1beta1.RemovalRejoining
-}
-
 func hasNotBegun(entry v1beta1.RemovalStatus) bool { return entry.Phase == v1beta1.RemovalRequested }
 
 // request returns the journal with a request to replace server.
 func request(journal []v1beta1.RemovalStatus, server string, now metav1.Time) []v1beta1.RemovalStatus {
 	fresh := v1beta1.RemovalStatus{Name: server, Phase: v1beta1.RemovalRequested, Since: now}
-	switch entry := Find(journal, server); {
+	switch entry := observe.FindRemoval(journal, server); {
 	case entry == nil:
 		return append(journal, fresh)
 	case entry.Phase == v1beta1.RemovalRejoining:
@@ -102,7 +97,7 @@ func request(journal []v1beta1.RemovalStatus, server string, now metav1.Time) []
 
 // acknowledge records the consent in the journal, or returns why the annotation gives none.
 func (r *Requests) acknowledge(in Input, now metav1.Time) string {
-	value := consent.Value(in.Cluster, v1beta1.AnnotationAcceptDataLoss)
+	value := consent.Value(in.Cluster, v1beta1.AnnotationAcceptServerLoss)
 	i := slices.IndexFunc(in.Servers, func(s observe.Server) bool {
 		whole := WholeVolume(in.Cluster, s).Token
 		return value == whole || strings.HasPrefix(value, whole+":")
@@ -117,7 +112,7 @@ func (r *Requests) acknowledge(in Input, now metav1.Time) string {
 	}
 
 	isDue := slices.Contains(in.Surplus, name) || slices.Contains(in.Outdated, name)
-	if !isPending(r.Journal, name) && !isDue {
+	if !observe.HasPendingRemoval(r.Journal, name) && !isDue {
 		return "no replacement or removal of " + name + " is pending"
 	}
 
@@ -129,8 +124,8 @@ func (r *Requests) acknowledge(in Input, now metav1.Time) string {
 
 	r.Server = name
 	r.Journal = request(r.Journal, name, now)
-	entry := Find(r.Journal, name)
-	entry.AcceptDataLoss = new(true)
+	entry := observe.FindRemoval(r.Journal, name)
+	entry.AcceptServerLoss = new(true)
 	entry.VolumeUID = volume
 	entry.Scope = scope
 	return ""
@@ -154,7 +149,7 @@ func WholeVolume(cluster *v1beta1.NatsCluster, server observe.Server) consent.Co
 	known := Loss(cluster, server.Name, volume)
 	return consent.Consent{
 		On:    cluster,
-		Key:   v1beta1.AnnotationAcceptDataLoss,
+		Key:   v1beta1.AnnotationAcceptServerLoss,
 		Token: server.Name + ":" + volume,
 		Loss:  append(loss.Loss{wholeVolume(server.Name)}.Without(known), known...),
 	}

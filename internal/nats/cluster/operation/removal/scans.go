@@ -55,7 +55,7 @@ func (v *view) hasResult(scan v1beta1.RemovalScan) bool {
 }
 
 func (v *view) isEvacuating(name string) bool {
-	entry := Find(v.journal, name)
+	entry := observe.FindRemoval(v.journal, name)
 	return entry != nil && entry.Phase == v1beta1.RemovalEvacuating
 }
 
@@ -110,7 +110,7 @@ func (v *view) requestScans() {
 		v.scans.Leaving = v.server.Name
 		v.scans.Servers = lists.Filter(v.scans.Servers, func(s v1beta1.RemovalScan) bool { return v.responds(s.Name) })
 	}
-	if entry := Find(v.journal, v.server.Name); entry != nil && entry.Phase == v1beta1.RemovalRequested {
+	if entry := observe.FindRemoval(v.journal, v.server.Name); entry != nil && entry.Phase == v1beta1.RemovalRequested {
 		v.scans.Servers = lists.Filter(v.scans.Servers, func(s v1beta1.RemovalScan) bool {
 			return !s.Since.Before(&entry.Since)
 		})
@@ -178,7 +178,7 @@ func (in Input) checkVerified(server observe.Server, need verify.Need) wait.Wait
 
 // nextScans returns Plan.Scans. next is the server that is being removed or is next, or "".
 func (v *view) nextScans(next string) v1beta1.RemovalScans {
-	entry := Find(v.journal, next)
+	entry := observe.FindRemoval(v.journal, next)
 	mayNeedScans := entry == nil || entry.Phase == v1beta1.RemovalRequested || entry.Phase == v1beta1.RemovalEvacuating
 
 	// A spare in the wrong zone leaves first, but is not the next server while a gate of that one is closed.

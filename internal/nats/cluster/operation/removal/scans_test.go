@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -115,7 +116,7 @@ func TestScansPrecedeTheSpareAndTheEvacuation(t *testing.T) {
 		if s.plan.Wait.Gate != GateVerified {
 			t.Errorf("%s: gate = %q, want %q", name, s.plan.Wait.Gate.Name, GateVerified.Name)
 		}
-		if Active(s.plan.Journal) != nil || s.plan.Spare != "" {
+		if observe.ActiveRemoval(s.plan.Journal) != nil || s.plan.Spare != "" {
 			t.Errorf("%s: the removal has begun during its scans: %+v", name, s.plan)
 		}
 
@@ -124,7 +125,7 @@ func TestScansPrecedeTheSpareAndTheEvacuation(t *testing.T) {
 		if s.plan.Spare != tc.spare {
 			t.Errorf("%s: spare = %q, want %q", name, s.plan.Spare, tc.spare)
 		}
-		if isActive := Active(s.plan.Journal) != nil; isActive != (tc.spare == "") {
+		if isActive := observe.ActiveRemoval(s.plan.Journal) != nil; isActive != (tc.spare == "") {
 			t.Errorf("%s: active = %t after the scans", name, isActive)
 		}
 	}
@@ -158,7 +159,7 @@ func TestScansOfARemovalSurviveOnlyUnrelatedChanges(t *testing.T) {
 			scanning: holders,
 		},
 		"the leaders are trusted": {
-			change: func(s *series) { annotated(natsv1beta1.AnnotationForceUnverified, "vol")(&s.Input) },
+			change: func(s *series) { annotated(natsv1beta1.AnnotationAcceptUnverifiedReplicas, "vol")(&s.Input) },
 			kept:   holders[:1],
 		},
 		"the spec is reverted": {change: func(s *series) { s.Outdated = nil }},
@@ -230,7 +231,7 @@ func TestTroubleOfTheLeavingServerDoesNotSkipItsScan(t *testing.T) {
 		tc.change(s)
 		s.decide()
 
-		if isActive := Active(s.plan.Journal) != nil; isActive != tc.isActive {
+		if isActive := observe.ActiveRemoval(s.plan.Journal) != nil; isActive != tc.isActive {
 			t.Errorf("%s: active = %t, want %t: %+v", name, isActive, tc.isActive, s.plan.Wait)
 		}
 	}
@@ -243,7 +244,7 @@ func TestLostServerIsReplacedDuringTheScansOfAnother(t *testing.T) {
 	lost(0)(&s.Input)
 	s.decide()
 
-	if active := Active(s.plan.Journal); active == nil || active.Name != "q-0" {
+	if active := observe.ActiveRemoval(s.plan.Journal); active == nil || active.Name != "q-0" {
 		t.Errorf("active = %v, want q-0", active)
 	}
 }
@@ -287,7 +288,7 @@ func TestLaterRemovalReusesOnlyResultsThatStillHold(t *testing.T) {
 		s.decide()
 
 		tc.change(s)
-		Find(s.Cluster.Status.Removals, "q-3").Phase = v1beta1.RemovalRejoining
+		observe.FindRemoval(s.Cluster.Status.Removals, "q-3").Phase = v1beta1.RemovalRejoining
 		s.Outdated = []string{"q-2"}
 		s.decide()
 		if !s.plan.Finished {
@@ -298,7 +299,7 @@ func TestLaterRemovalReusesOnlyResultsThatStillHold(t *testing.T) {
 		if !slices.Equal(s.scanning(), tc.scanning) {
 			t.Errorf("%s: scanning %v, want %v", name, s.scanning(), tc.scanning)
 		}
-		if isActive := Active(s.plan.Journal) != nil; isActive != (tc.scanning == nil) {
+		if isActive := observe.ActiveRemoval(s.plan.Journal) != nil; isActive != (tc.scanning == nil) {
 			t.Errorf("%s: active = %t", name, isActive)
 		}
 	}

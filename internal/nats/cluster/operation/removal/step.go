@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
@@ -57,7 +57,7 @@ func (a Actor) countReplacements(snap observe.Snapshot) error {
 	cluster := snap.Cluster
 	for _, name := range a.Outdated {
 		set := snap.Known().Get(name).StatefulSet
-		if set == nil || Find(cluster.Status.Removals, name) != nil || name == render.SpareName(cluster) {
+		if set == nil || observe.FindRemoval(cluster.Status.Removals, name) != nil || name == render.SpareName(cluster) {
 			continue
 		}
 
@@ -105,7 +105,7 @@ func (a Actor) advance(
 	return &plan, step.Fail(cluster, err)
 }
 
-// consumeRequests journals the replace-server and accept-data-loss annotations and then removes them.
+// consumeRequests journals the replace-server and accept-server-loss annotations and then removes them.
 func (a Actor) consumeRequests(ctx context.Context, in Input, now metav1.Time) (*Plan, error) {
 	requests := ReadRequests(in, now)
 	status := in.Cluster.Status

@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/zones"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
@@ -77,7 +78,7 @@ func (v *view) provideZone(w wait.Wait) Plan {
 	}
 
 	spare := render.SpareName(v.Cluster)
-	entry := Find(v.journal, v.server.Name)
+	entry := observe.FindRemoval(v.journal, v.server.Name)
 	switch {
 	case v.Servers.Get(spare).StatefulSet == nil:
 		return v.addSpare()

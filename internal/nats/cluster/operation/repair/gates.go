@@ -15,10 +15,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 )
 
 var (
@@ -51,7 +51,7 @@ func (v view) repairsMetaGroup() bool { return v.journal.Groups[0].Stream == "" 
 func (v view) acceptance() consent.Consent {
 	return consent.Consent{
 		On:    v.Cluster,
-		Key:   v1beta1.AnnotationKeepReplica,
+		Key:   v1beta1.AnnotationAcceptRepairStep,
 		Token: v.step.ID + ":rebuilt",
 		List:  true,
 		Loss:  loss.Loss{loss.Whole("the old files of repair", v.step.ID)},
@@ -62,7 +62,7 @@ func (v view) acceptance() consent.Consent {
 func (v view) skipping() consent.Consent {
 	return consent.Consent{
 		On:    v.Cluster,
-		Key:   v1beta1.AnnotationKeepReplica,
+		Key:   v1beta1.AnnotationAcceptRepairStep,
 		Token: v.step.ID + ":positions",
 		List:  true,
 		Loss:  loss.Loss{loss.Whole("the deliveries that consumers skip after repair", v.step.ID)},
@@ -247,7 +247,7 @@ func (v view) checkOtherDamage() wait.Wait {
 
 // checkTrim blocks the restart of a kept replica that another replica will lead meanwhile.
 func (v view) checkTrim() wait.Wait {
-	idle := consent.Consent{On: v.Cluster, Key: v1beta1.AnnotationKeepReplica, Token: v.step.ID + ":idle", List: true}
+	idle := consent.Consent{On: v.Cluster, Key: v1beta1.AnnotationAcceptRepairStep, Token: v.step.ID + ":idle", List: true}
 	isReplicated := slices.ContainsFunc(v.journal.Groups, func(g v1beta1.RepairedGroup) bool { return len(g.Rebuild) > 0 })
 	return gateIdle.If(v.step.Action == storecheck.Trim && isReplicated && !idle.Given(),
 		v.step.Server+" can copy the holes of another replica if it falls behind during its restart").

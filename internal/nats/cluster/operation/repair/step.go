@@ -18,16 +18,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/transaction"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 )
 
 // Operation is the name of a repair in status.waits.
@@ -63,7 +63,7 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Result, outcome
 	if journal == nil {
 		return &Result{}, step.Fail(cluster, a.writeRequests(ctx, snap, nil))
 	}
-	if removal.IsGivenUp(cluster, journal.Server) {
+	if observe.IsGivenUp(cluster, journal.Server) {
 		return a.abandon(ctx, snap)
 	}
 
@@ -136,12 +136,12 @@ func cancelRemedy(cluster *v1beta1.NatsCluster, server string) wait.Remedy {
 		"kubectl", "holdfast", "repair", cluster.Name+"/"+server, "-n", cluster.Namespace, "--cancel")
 }
 
-// Request returns the annotations that request the repair of a server. choices is the value of keep-replica.
+// Request returns the annotations that request the repair of a server. choices is the value of accept-kept-replica.
 func Request(server, choices string) map[string]string {
-	return map[string]string{v1beta1.AnnotationRepairServer: server, v1beta1.AnnotationKeepReplica: choices}
+	return map[string]string{v1beta1.AnnotationRepairServer: server, v1beta1.AnnotationAcceptKeptReplica: choices}
 }
 
-// consumeRequest journals the repair-server annotation, and then removes it together with keep-replica.
+// consumeRequest journals the repair-server annotation, and then removes it together with the consents.
 func (a Actor) consumeRequest(ctx context.Context, snap observe.Snapshot) error {
 	cluster := snap.Cluster
 	journal := snap.Cluster.Status.Repair
@@ -168,7 +168,8 @@ func (a Actor) consumeRequest(ctx context.Context, snap observe.Snapshot) error 
 	}
 
 	a.announce(cluster, name)
-	return consent.Spend(ctx, a.Client, cluster, v1beta1.AnnotationRepairServer, v1beta1.AnnotationKeepReplica)
+	return consent.Spend(ctx, a.Client, cluster,
+		v1beta1.AnnotationRepairServer, v1beta1.AnnotationAcceptKeptReplica, v1beta1.AnnotationAcceptRepairStep)
 }
 
 // Refusal explains why a request starts no repair.
@@ -278,7 +279,7 @@ func (a Actor) deletePod(ctx context.Context, v view, pod *corev1.Pod) error {
 
 	a.Events.Action(v.Cluster, pod, "RepairStep", string(v.step.Action),
 		fmt.Sprintf("Restarting server %s for repair step %s", v.step.Server, v.step.Action))
-	lost := rollout.TotalLoss(v.Snapshot, rollout.Gated, v.step.Server)
+	lost := disruption.TotalLoss(v.Snapshot, disruption.Gated, v.step.Server)
 	a.Events.Discard(v.Cluster, pod, "server "+v.step.Server+" restarts", lost)
 	return nil
 }

@@ -365,7 +365,7 @@ func (v view) closedGates() []wait.Wait {
 // journalName returns status.rollout.gate.waitingFor, which has one name for each check.
 func journalName(gate wait.Gate) v1beta1.GateName {
 	switch gate {
-	case observe.GateLockout, observe.GateAdmitted, step.GateQueued, scheduling.GateFits, scheduling.GateNode,
+	case observe.GateLockout, observe.GateAdmitted, step.GateTurn, scheduling.GateFits, scheduling.GateNode,
 		apply.GateNames:
 		return v1beta1.GateReady
 	case damage.GateCompared, observe.GateChecked:
@@ -410,7 +410,7 @@ func protectStreams(names []string) []wait.Remedy {
 // previous one refuses. That server itself can restart again, which is how an edit is reverted.
 func checkReadyAndLogins(v view) wait.Wait {
 	if v.Repairing {
-		return step.GateQueued.Closed("waiting for the repair")
+		return step.GateTurn.Closed("waiting for the repair")
 	}
 
 	w := checkReady(v)

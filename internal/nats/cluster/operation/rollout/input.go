@@ -11,8 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -92,7 +91,7 @@ func (a Actor) input(observed observe.Snapshot, changes reload.Plan) Input {
 		NameConflict:    a.NameConflict,
 	}
 
-	if a.Removal != nil && removal.Active(a.Removal.Journal) != nil {
+	if a.Removal != nil && observe.ActiveRemoval(a.Removal.Journal) != nil {
 		in.Removing = a.Removal.Server
 	}
 

@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
 // FindUnschedulable returns Actor.Unschedulable. It sends no request unless a restart is pending.
@@ -41,7 +41,7 @@ func (a Actor) FindUnschedulable(ctx context.Context, snap observe.Snapshot, cha
 // moveRemedy returns the way to get a server onto a Node that accepts its Pod.
 func (a Actor) moveRemedy(snap observe.Snapshot, server string) wait.Remedy {
 	cluster := snap.Cluster
-	if why := removal.WhyNotReplaceable(cluster, a.Rendered); why != "" {
+	if why := render.WhyNotReplaceable(cluster, a.Rendered); why != "" {
 		return wait.Do("The server cannot move to another Node yet: " + why)
 	}
 	return wait.Do("Or, if another Node can run the Pod, move "+server+" and its streams to a new volume",

@@ -16,9 +16,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
 	"github.com/holdfast-dev/holdfast/internal/kit/transaction"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
@@ -182,7 +183,7 @@ func (a Actor) record(snap observe.Snapshot, plan Plan, reason string) {
 
 	a.Events.Action(snap.Cluster, nil, "RolloutStep", string(plan.Step.Kind), note)
 	a.Events.Discard(snap.Cluster, server.Pod, "server "+server.Name+" restarts",
-		Loss(snap.Cluster, server, snap.Settled, plan.Forced))
+		disruption.Loss(snap.Cluster, server, snap.Settled, plan.Forced))
 }
 
 // ConsumeForceStep removes the force-step annotation, whatever its value, and warns unless it was used. Call it also if

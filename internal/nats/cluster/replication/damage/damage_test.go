@@ -90,7 +90,7 @@ func TestChoiceAllowsReplacingOnlyTheOtherSide(t *testing.T) {
 	cluster.Status.DamagedStreams = []v1beta1.DamagedStream{d}
 	g.Expect(CheckRemoval(cluster, verdict, "b").Gate).To(gomega.Equal(GateRepaired))
 
-	cluster.Annotations = map[string]string{v1beta1.AnnotationKeepReplica: d.ID + ":a"}
+	cluster.Annotations = map[string]string{v1beta1.AnnotationAcceptKeptReplica: d.ID + ":a"}
 	g.Expect(CheckRemoval(cluster, verdict, "b").Blocks()).To(gomega.BeFalse())
 	g.Expect(CheckRemoval(cluster, verdict, "c").Blocks()).To(gomega.BeTrue())
 

@@ -43,7 +43,7 @@ func WithLostDisk(lost v1beta1.MessageLoss, more v1beta1.LostDisk, occasion stri
 
 // IsLossAccepted reports whether the user has accepted the loss in the cluster's status.
 func IsLossAccepted(cluster *v1beta1.NatsCluster) bool {
-	return acceptLoss(cluster, cluster.Status.MessageLoss).Given()
+	return dismissLoss(cluster, cluster.Status.MessageLoss).Given()
 }
 
 // DescribeContents names the first few streams and consumers of a lost disk, and counts the rest.

@@ -229,7 +229,7 @@ func SkipScans(cluster *v1beta1.NatsCluster, repair *v1beta1.RepairStatus) conse
 	id := repairplan.ID(repair)
 	return consent.Consent{
 		On:    cluster,
-		Key:   v1beta1.AnnotationForceRepair,
+		Key:   v1beta1.AnnotationAcceptEarlierScans,
 		Token: id,
 		Loss:  loss.Loss{loss.Whole("the messages that a kept replica has lost unnoticed before repair", id)},
 	}

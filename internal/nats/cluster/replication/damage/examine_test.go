@@ -177,7 +177,7 @@ func TestRepairNeedsScansFromAfterItsRequest(t *testing.T) {
 	g.Expect(CheckEvidence(snap, repair).Gate).To(gomega.Equal(GateExamined))
 	g.Expect(ConfirmedRepair(snap)).To(gomega.BeNil())
 
-	cluster.Annotations = map[string]string{v1beta1.AnnotationForceRepair: repairplan.ID(repair)}
+	cluster.Annotations = map[string]string{v1beta1.AnnotationAcceptEarlierScans: repairplan.ID(repair)}
 	g.Expect(ConfirmedRepair(snap)).To(gomega.Equal(repair))
 	g.Expect(CheckEvidence(examine("!", "", ""), repair).Blocks()).To(gomega.BeFalse())
 	g.Expect(CheckEvidence(examine("!", "?", ""), repair).Gate).To(gomega.Equal(gateConfirmed))
@@ -267,7 +267,7 @@ func TestCorruptSingleReplicaMovesWithConsent(t *testing.T) {
 	g.Expect(RestartLoss(snap.Cluster, "a")).To(gomega.BeEmpty())
 	g.Expect(CheckRemoval(snap.Cluster, snap.Settled, "a").Blocks()).To(gomega.BeTrue())
 
-	snap.Cluster.Annotations = map[string]string{v1beta1.AnnotationKeepReplica: d.ID + ":a"}
+	snap.Cluster.Annotations = map[string]string{v1beta1.AnnotationAcceptKeptReplica: d.ID + ":a"}
 	g.Expect(CheckRemoval(snap.Cluster, snap.Settled, "a").Blocks()).To(gomega.BeFalse())
 }
 

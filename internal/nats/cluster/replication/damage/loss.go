@@ -18,9 +18,9 @@ import (
 
 // A damaged replica also looks intact once the good ones are gone. Each entry therefore records who had the messages.
 
-// gateLossAccepted waits for the user to accept that messages were lost with the last good replica of a stream, or
+// gateLossDismissed waits for the user to accept that messages were lost with the last good replica of a stream, or
 // with the disk that had the only one. It blocks no other operation.
-var gateLossAccepted = wait.Gate{Name: "LostMessagesAccepted"}
+var gateLossDismissed = wait.Gate{Name: "LostMessagesDismissed"}
 
 // WithLoss returns the result with the losses that the change from the status to its entries shows.
 func (r Result) WithLoss(snap observe.Snapshot) Result {
@@ -153,8 +153,8 @@ func isRebuilt(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
 	return repairOf(repair, d).Messages != nil && repairplan.HasRebuilt(repair, d.GroupReference)
 }
 
-func acceptLoss(cluster *v1beta1.NatsCluster, lost v1beta1.MessageLoss) consent.Consent {
-	return consent.Consent{On: cluster, Key: v1beta1.AnnotationAcceptLostMessages, Token: lost.ID}
+func dismissLoss(cluster *v1beta1.NatsCluster, lost v1beta1.MessageLoss) consent.Consent {
+	return consent.Consent{On: cluster, Key: v1beta1.AnnotationDismissLostMessages, Token: lost.ID}
 }
 
 // DescribeLoss returns the message for a loss.
@@ -174,8 +174,8 @@ func DescribeLoss(lost v1beta1.MessageLoss) string {
 }
 
 func lossWaits(cluster *v1beta1.NatsCluster, lost v1beta1.MessageLoss) []wait.Wait {
-	w := gateLossAccepted.If(len(lost.Findings)+len(lost.Disks) > 0, DescribeLoss(lost)).With(
-		acceptLoss(cluster, lost).Remedy("Restore any messages that you need from a backup, and then end this report"))
+	w := gateLossDismissed.If(len(lost.Findings)+len(lost.Disks) > 0, DescribeLoss(lost)).With(
+		dismissLoss(cluster, lost).Remedy("Restore any messages that you need from a backup, and then end this report"))
 	streams := lists.Map(lost.Streams, func(s v1beta1.StreamIdentity) string { return s.Name })
 	return wait.Operation{Name: Operation, Step: msgfmt.Names(lists.Unique(streams))}.Waits(w)
 }

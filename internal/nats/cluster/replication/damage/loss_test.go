@@ -63,7 +63,7 @@ func TestLossOfTheLastGoodReplicaIsReportedUntilAccepted(t *testing.T) {
 		g.Expect(lossWaits(cluster, cluster.Status.MessageLoss)).To(gomega.HaveLen(tc.losses), name)
 		g.Expect(cluster.Status.MessageLoss.Streams).To(gomega.HaveLen(tc.losses), name)
 
-		cluster.Annotations = map[string]string{v1beta1.AnnotationAcceptLostMessages: cluster.Status.MessageLoss.ID}
+		cluster.Annotations = map[string]string{v1beta1.AnnotationDismissLostMessages: cluster.Status.MessageLoss.ID}
 		tc.moments[len(tc.moments)-1].pass(cluster)
 		g.Expect(cluster.Status.MessageLoss).To(gomega.BeZero(), name)
 	}

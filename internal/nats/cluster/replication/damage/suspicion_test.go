@@ -60,9 +60,9 @@ func TestOnlyFullerReplicaIsDestroyedOnlyWithConsent(t *testing.T) {
 	g.Expect(l.checkRemoval("b")).To(gomega.BeZero())
 
 	id := l.cluster.Status.SuspectedStreams[0].ID
-	l.cluster.Annotations = map[string]string{v1beta1.AnnotationKeepReplica: id + ":a"}
+	l.cluster.Annotations = map[string]string{v1beta1.AnnotationAcceptKeptReplica: id + ":a"}
 	g.Expect(l.checkRemoval("a")).To(gomega.Equal(GateRepaired))
-	l.cluster.Annotations[v1beta1.AnnotationKeepReplica] = id + ":b"
+	l.cluster.Annotations[v1beta1.AnnotationAcceptKeptReplica] = id + ":b"
 	g.Expect(l.checkRemoval("a")).To(gomega.BeZero())
 }
 

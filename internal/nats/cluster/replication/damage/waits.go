@@ -32,7 +32,7 @@ func Keep(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream, server string) 
 
 	return consent.Consent{
 		On:    cluster,
-		Key:   v1beta1.AnnotationKeepReplica,
+		Key:   v1beta1.AnnotationAcceptKeptReplica,
 		Token: d.ID + ":" + server,
 		List:  true,
 		Loss:  loss.Loss{lost},
@@ -308,7 +308,7 @@ func checkFindings(verdict settled.Verdict, blocks func(settled.Group, replicas.
 		wait.Do("Check the ReplicasAgree condition. If it stays True, lower the load until the replicas have caught up"))
 }
 
-// ChosenLoss returns what the choices in the keep-replica annotation can discard.
+// ChosenLoss returns what the choices in the accept-kept-replica annotation can discard.
 func ChosenLoss(cluster *v1beta1.NatsCluster) loss.Loss {
 	var lost loss.Loss
 	for _, d := range replicas.Entries(cluster.Status) {

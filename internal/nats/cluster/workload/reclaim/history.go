@@ -11,7 +11,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -122,8 +121,8 @@ func restoreVersion(status *v1beta1.NatsClusterStatus, server, version string) {
 // restoreRemoval adds the entry unless the journal has one for the server, or another removal would run beside it.
 func restoreRemoval(status *v1beta1.NatsClusterStatus, server string, entry v1beta1.RemovalStatus) {
 	entry.Name = server
-	isJournalled := removal.Find(status.Removals, server) != nil
-	wouldOverlap := entry.Phase != v1beta1.RemovalRequested && removal.Active(status.Removals) != nil
+	isJournalled := observe.FindRemoval(status.Removals, server) != nil
+	wouldOverlap := entry.Phase != v1beta1.RemovalRequested && observe.ActiveRemoval(status.Removals) != nil
 	if !isJournalled && !wouldOverlap {
 		status.Removals = append(status.Removals, entry)
 	}
@@ -140,7 +139,7 @@ func nextHistory(snap observe.Snapshot, server observe.Server) observe.History {
 
 	next.Minors = nextMinors(cluster, server, next)
 	next.Accounts = nextAccounts(snap, server)
-	if entry := removal.Find(cluster.Status.Removals, server.Name); entry != nil || !server.Removed() {
+	if entry := observe.FindRemoval(cluster.Status.Removals, server.Name); entry != nil || !server.Removed() {
 		next.Removal = entry
 	}
 

@@ -1,4 +1,4 @@
-// Package reclaim lets a NatsCluster continue where an earlier one of the same name stopped (ADR 0038). It takes back
+// Package reclaim lets a NatsCluster continue where an earlier one of the same name stopped (ADR 0038). It reclaims
 // orphaned objects, marks and adopts PVCs, and keeps a copy of the safety records in the status with each server's
 // data. It restarts nothing.
 //
@@ -42,7 +42,7 @@ var gateCollected = wait.Gate{
 	Name: "PredecessorDeleted", Patience: wait.Startup, Reason: v1beta1.ReasonReconcileFailed,
 }
 
-// Run restores the status from the servers' records, takes back the cluster's objects and updates the records. It
+// Run restores the status from the servers' records, reclaims the cluster's objects and updates the records. It
 // updates the objects in snap in place. A dry run changes only those.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {
 	cluster := snap.Cluster
@@ -51,7 +51,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outco
 		return outcome.Continue()
 	}
 
-	// Taking back half of what the garbage collector is deleting could leave running servers without their CA.
+	// Reclaiming half of what the garbage collector is deleting could leave running servers without their CA.
 	beingCollected := func(s observe.Server) bool {
 		return s.OtherSet != nil && env.Applier.Identity(cluster).Relation(cluster, s.OtherSet) == owner.Orphaned
 	}
@@ -135,7 +135,7 @@ func takeBack(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, o
 
 	if taken > 0 {
 		env.Events.Action(cluster, nil, "Reclaimed", "Reclaim",
-			fmt.Sprintf("Took back %d of the objects of an earlier NatsCluster with this name", taken))
+			fmt.Sprintf("Reclaimed %d of the objects of an earlier NatsCluster with this name", taken))
 	}
 	return errors.Join(errs...)
 }

@@ -17,10 +17,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/kit/recordformat"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 )
 
 // updateVolumes adopts the PVCs that a user hands over, and writes the marker and the records of each server.
@@ -85,10 +86,9 @@ func update(
 			map[string]string{v1beta1.LabelCluster: cluster.Name, v1beta1.LabelServer: server.Name}))
 	}
 
+	history.Format = recordformat.Current
 	text, _ := json.Marshal(history) // it has only strings, booleans and times
-	if string(text) != "{}" || holder.GetAnnotations()[v1beta1.AnnotationHistory] != "" {
-		annotations[v1beta1.AnnotationHistory] = string(text)
-	}
+	annotations[v1beta1.AnnotationHistory] = string(text)
 
 	holder.SetAnnotations(podspec.Overlay(holder.GetAnnotations(), annotations))
 	if env.DryRun || maps.Equal(before.GetAnnotations(), holder.GetAnnotations()) {

@@ -18,7 +18,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 )
 
 // CompareClasses finds the servers for which a changed StorageClass makes no difference, because admission would give a
@@ -34,7 +33,7 @@ func CompareClasses(ctx context.Context, env step.Env, snap observe.Snapshot) ou
 	servers := withPVC(snap.Known())
 	for _, server := range servers {
 		record := server.PVC.Annotations[v1beta1.AnnotationEquivalentClass]
-		if record == "" || record == workload.ClassName(class) {
+		if record == "" || record == describeClass(class) {
 			continue
 		}
 		if err := setRecord(ctx, env, server.PVC, ""); err != nil {
@@ -52,7 +51,7 @@ func withPVC(servers observe.Servers) observe.Servers {
 func recordEquivalents(
 	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, servers observe.Servers, class *string,
 ) error {
-	changing := lists.Filter(servers, func(s observe.Server) bool { return !workload.KeepsClass(s, class) })
+	changing := lists.Filter(servers, func(s observe.Server) bool { return !keepsClass(s, class) })
 	if len(changing) == 0 {
 		return nil
 	}
@@ -74,12 +73,12 @@ func recordEquivalents(
 		if !ptr.Equal(admitted, server.PVC.Spec.StorageClassName) {
 			continue
 		}
-		if err := setRecord(ctx, env, server.PVC, workload.ClassName(class)); err != nil {
+		if err := setRecord(ctx, env, server.PVC, describeClass(class)); err != nil {
 			return err
 		}
 		env.Events.Action(cluster, server.PVC, "StorageClassKept", "Compare", fmt.Sprintf(
 			"Kept PVC %s, because admission would give a new one the same StorageClass, %s",
-			server.PVC.Name, workload.ClassName(admitted)))
+			server.PVC.Name, describeClass(admitted)))
 	}
 	return nil
 }
@@ -148,7 +147,7 @@ func Overridden(cluster *v1beta1.NatsCluster, servers observe.Servers) (clauses 
 	declared := metav1.ObjectMeta{Labels: template.Metadata.Labels, Annotations: template.Metadata.Annotations}
 	var otherClass, otherMetadata []string
 	for _, server := range withPVC(servers) {
-		if class != nil && !ptr.Equal(class, server.PVC.Spec.StorageClassName) && workload.KeepsClass(server, class) {
+		if class != nil && !ptr.Equal(class, server.PVC.Spec.StorageClassName) && keepsClass(server, class) {
 			otherClass = append(otherClass, server.PVC.Name)
 		}
 		if pvcs.HasOverriddenMetadata(server.PVC, declared) {

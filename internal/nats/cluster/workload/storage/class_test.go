@@ -15,7 +15,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 )
 
 // fullQuota refuses to create anything.
@@ -53,7 +52,7 @@ func TestFullQuotaLearnsTheAdmittedClassFromAReplacedServer(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if kept := workload.KeepsClass(server, class); kept != tc.kept {
+			if kept := keepsClass(server, class); kept != tc.kept {
 				t.Errorf("the server keeps its volume: %t, want %t", kept, tc.kept)
 			}
 		})

@@ -11,16 +11,15 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 )
 
 // Expansion describes the PVCs that are smaller than the spec requests, with one clause for each.
@@ -45,7 +44,7 @@ func requestedSize(cluster *v1beta1.NatsCluster) resource.Quantity {
 
 // undersized returns the planned servers whose bound PVC is smaller than the spec requests, or than it was before.
 func undersized(
-	cluster *v1beta1.NatsCluster, servers observe.Servers, grown []v1beta1.GrownVolume,
+	cluster *v1beta1.NatsCluster, servers observe.Servers, grown []common.GrownVolume,
 ) (found observe.Servers) {
 	size := requestedSize(cluster)
 	if size.IsZero() {
@@ -85,8 +84,8 @@ func Run(
 	}
 
 	cluster := snap.Cluster
-	result := Expansion{Outdated: workload.KeepVolumes(rendered, snap.Known())}
-	canReplace := len(result.Outdated) == 0 && removal.WhyNotReplaceable(cluster, rendered) == ""
+	result := Expansion{Outdated: keepVolumes(rendered, snap.Known())}
+	canReplace := len(result.Outdated) == 0 && render.WhyNotReplaceable(cluster, rendered) == ""
 	keepingVolume := slices.DeleteFunc(snap.Known().Existing(), func(s observe.Server) bool {
 		return slices.Contains(result.Outdated, s.Name)
 	})

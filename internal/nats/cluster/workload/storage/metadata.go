@@ -14,7 +14,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 )
 
 // templateKeys is the value of v1beta1.AnnotationTemplateKeys.
@@ -24,7 +23,7 @@ type templateKeys struct {
 }
 
 func mutableKeys(of map[string]string) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(of)), func(key string) bool { return !workload.MutableKey(key) })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(of)), func(key string) bool { return !isMutableKey(key) })
 }
 
 // syncMetadata applies the labels and annotations in the spec to the existing PVCs, which it updates in snap.
@@ -69,7 +68,7 @@ func nextMetadata(
 
 	update := func(present, wanted map[string]string, had []string) map[string]string {
 		next := maps.Collect(maps.All(present))
-		maps.DeleteFunc(next, func(key, _ string) bool { return slices.Contains(had, key) && workload.MutableKey(key) })
+		maps.DeleteFunc(next, func(key, _ string) bool { return slices.Contains(had, key) && isMutableKey(key) })
 		for _, key := range mutableKeys(wanted) {
 			next[key] = wanted[key]
 		}

@@ -3,5 +3,5 @@ kind: NatsCluster
 metadata:
   name: demo
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 3

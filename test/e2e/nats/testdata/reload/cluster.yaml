@@ -4,7 +4,7 @@ kind: NatsCluster
 metadata:
   name: demo
 spec:
-  version: 2.15.3
+  version: 2.15.4
   replicas: 3
   resources:
     requests: {cpu: 100m, memory: 256Mi}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/onsi/gomega"
 
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 

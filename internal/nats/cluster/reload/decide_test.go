@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -200,7 +201,7 @@ func TestDecide(t *testing.T) {
 			want:  Restart, reason: "resolver.allow_delete, resolver.interval, resolver.type are restart-only",
 		},
 		"TLS for clients": {world: newInput(t, func(in *render.Input) {
-			in.Cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "cert"}}
+			in.Cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "cert"}}
 			in.ClientTLS = &render.Certificate{SecretName: "cert", Digest: "first", NotAfter: expiry}
 		}), want: Restart, reason: "the StatefulSet spec is restart-only"},
 

@@ -1,14 +1,14 @@
-package rollout
+// Package disruption computes what stopping servers would discard, and when an urgent restart may follow another. It
+// changes nothing. Restarts, evictions, revocations and deletions all use it.
+package disruption
 
 import (
 	"cmp"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -81,14 +81,4 @@ func ShutdownLoss(snap observe.Snapshot) loss.Loss {
 
 	slices.SortFunc(lost, func(a, b loss.Item) int { return cmp.Compare(a.Name, b.Name) })
 	return slices.Compact(lost.Without(kept))
-}
-
-// Force returns the consent to restart the server through every gate.
-func Force(snap observe.Snapshot, server string) consent.Consent {
-	return consent.Consent{
-		On:    snap.Cluster,
-		Key:   v1beta1.AnnotationForceStep,
-		Token: server,
-		Loss:  append(TotalLoss(snap, Ungated, server), damage.RestartLoss(snap.Cluster, server)...),
-	}
 }

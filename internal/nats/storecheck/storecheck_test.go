@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 )
 
 func TestCheck(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -26,7 +27,7 @@ func sameExpiry(in *render.Input) { in.RoutesTLS.NotAfter = expiry }
 func withClientTLS(t *testing.T, changes ...func(*render.Input)) Input {
 	t.Helper()
 	certificate := func(in *render.Input) {
-		in.Cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "cert"}}
+		in.Cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "cert"}}
 		in.ClientTLS = &render.Certificate{SecretName: "cert", Digest: "first", NotAfter: expiry}
 	}
 	before := rendered(t, certificate)
