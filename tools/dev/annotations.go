@@ -24,7 +24,7 @@ its [wait](waits.md) has the complete command. [Destructive actions](destructive
 * A name that starts with **accept** permits a loss.
 * A name that starts with **dismiss** ends the report of a loss that has already happened.
 * A name that starts with **force** overrides a check.
-* Other names request an operation.
+* Other names request an operation. Two of them, remove-lost-role and replace-lost-node, give up a lost Garage node.
 * Names that other operators' manifests use are kept. Of those, force-delete, force-step, acknowledge-lost-source,
   allow-missing-data, skip-dead-nodes, revert-layout and purge-cluster-layout also permit a loss.
 * **Only the values below permit a loss.** Any other value has no effect. It is reported in the wait for that consent,

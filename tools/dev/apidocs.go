@@ -47,6 +47,7 @@ func tidyReference(page string) string {
 		"(#automaticrecoverystatus)", "(kubectl-holdfast.md#automatic-recovery-fields)",
 		"(#maintenance)", "(kubectl-holdfast.md#maintenance-fields)",
 		"(#poddisruptionbudget)", "(kubectl-holdfast.md#maintenance-fields)",
+		"[SecretReference](#secretreference)", "object with a name", "[WholeDuration](#wholeduration)", "duration",
 		// Keep the breaks between validation rules, and drop those that come from wrapped comments.
 		" <br />", "<br />", "<br />", " ",
 	).Replace(page)

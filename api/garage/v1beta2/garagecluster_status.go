@@ -136,12 +136,6 @@ type GarageClusterStatus struct {
 	// +listMapKey=nodeId
 	// +kubebuilder:validation:MaxItems=128
 	LostNodes []LostNode `json:"lostNodes,omitempty"`
-	// grownVolumes are the lost volumes that were larger than the spec requests, until their replacements are in use.
-	// This field is internal.
-	// +optional
-	// +listType=atomic
-	// +kubebuilder:validation:MaxItems=320
-	GrownVolumes []common.GrownVolume `json:"grownVolumes,omitempty"`
 	// rebuild is set while the replicas of a lost node or data volume are being restored.
 	// This field is internal.
 	// +optional

@@ -44,6 +44,9 @@ const (
 	AnnotationDismissLostHistory = "garage.rajsingh.info/dismiss-lost-history"
 	// AnnotationLostNodeID marks the PVCs of a lost node. The operator starts no node on them.
 	AnnotationLostNodeID = "garage.rajsingh.info/lost-node-id"
+	// AnnotationGrownVolumes on a GarageCluster records the sizes of lost volumes that another tool had grown, until their
+	// replacements are in use.
+	AnnotationGrownVolumes = "garage.rajsingh.info/grown-volumes"
 	// AnnotationDiskTask names the subcommand that a short-lived recovery Pod runs.
 	AnnotationDiskTask = "garage.rajsingh.info/disk-task"
 	// AnnotationCycle replaces a healthy node with a new node on new volumes.

@@ -730,13 +730,6 @@ func (in *GarageClusterStatus) DeepCopyInto(out *GarageClusterStatus) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
-	if in.GrownVolumes != nil {
-		in, out := &in.GrownVolumes, &out.GrownVolumes
-		*out = make([]common.GrownVolume, len(*in))
-		for i := range *in {
-			(*in)[i].DeepCopyInto(&(*out)[i])
-		}
-	}
 	in.Rebuild.DeepCopyInto(&out.Rebuild)
 	in.AutomaticRecovery.DeepCopyInto(&out.AutomaticRecovery)
 	if in.RemoteClusters != nil {

@@ -1,7 +1,8 @@
 // Package recordformat versions the records that the operators keep with a member's data, on its PVC or Node.
 //
-// The JSON record of each member has a field "format", which also applies to the recorded annotations beside it. An
-// operator that finds a newer format, after its own downgrade or a restore, must not overwrite any of them.
+// The JSON record of each member has a field "format", which also applies to the recorded annotations beside it,
+// except for those that name the owner. An operator that finds a newer format, after its own downgrade or a restore,
+// must not overwrite any of them.
 package recordformat
 
 import (

@@ -319,7 +319,7 @@ func TestSuccessorThatLosesItsNodeIsRecreatedWithTheGrownSize(t *testing.T) {
 	l.kubelet.MarkSchedulable(render.PodName(node))
 	l.Eventually(func(g gomega.Gomega) {
 		l.recovered(g)
-		g.Expect(l.cluster.Status.GrownVolumes).To(gomega.BeEmpty())
+		g.Expect(l.cluster.Annotations).NotTo(gomega.HaveKey(v1beta2.AnnotationGrownVolumes))
 		g.Expect(l.cluster.Status.AutomaticRecovery.Actions).To(gomega.HaveExactElements(
 			gomega.HaveField("Member", node), gomega.HaveField("FinishedAt", gomega.Not(gomega.BeNil()))))
 	}).Should(gomega.Succeed())

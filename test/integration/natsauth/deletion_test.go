@@ -171,7 +171,7 @@ func TestAccountReturnsAfterAnUnrecordedDeletion(t *testing.T) {
 	l.stopAndDeleteOrders()
 
 	l.start()
-	l.connect(0, shop)
+	l.Expect(l.connect(0, shop).Flush()).To(gomega.Succeed())
 }
 
 // A server refuses a JWT that was issued before the last deletion, even if it has never had that JWT.
@@ -187,7 +187,7 @@ func TestAccountReturnsAfterADeletionBetweenSigningAndPushing(t *testing.T) {
 	l.Must(errors.Join(l.servers[0].Stop(), l.servers[0].Start())) // the process must not know the JWT either
 
 	l.start()
-	l.connect(0, shop)
+	l.Expect(l.connect(0, shop).Flush()).To(gomega.Succeed())
 }
 
 // stopAndDeleteOrders stops the controller, and deletes the account orders from the server.

@@ -48,7 +48,7 @@ func TestVolumeGrownByAnotherToolIsUsed(t *testing.T) {
 	})
 
 	status := l.untilSteady("demo").Status.JetStream
-	l.Expect(status.GrownVolumes).To(gomega.HaveExactElements(gomega.HaveField("Member", "demo-1")))
+	l.Expect(status.GrownVolumes).To(gomega.HaveExactElements(gomega.HaveField("Server", "demo-1")))
 	l.Expect(status.Limits.MaxFileStore.String()).To(gomega.Equal("19Gi"))
 	l.Expect(l.stops(from)).To(gomega.BeEmpty())
 

@@ -407,11 +407,22 @@ type JetStreamStatus struct {
 	// +optional
 	Limits JetStreamEffectiveLimits `json:"limits,omitzero"`
 	// grownVolumes are the volumes that are larger than the spec requests, for example because of a volume autoscaler.
-	// Each size also determines that server's default maxFileStore.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=320
-	GrownVolumes []common.GrownVolume `json:"grownVolumes,omitempty"`
+	GrownVolumes []GrownVolume `json:"grownVolumes,omitempty"`
+}
+
+// GrownVolume is a volume that is larger than the spec requests.
+type GrownVolume struct {
+	// server is the name of the server that uses it.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	Server string `json:"server,omitempty"`
+	// size determines the server's default maxFileStore, and the size of its next volume.
+	// +required
+	Size *resource.Quantity `json:"size,omitempty"`
 }
 
 // JetStreamEffectiveLimits are the rendered limits per server.

@@ -39,7 +39,7 @@ func (r *reconciliation) planLayout(ctx context.Context) outcome.Outcome {
 }
 
 func (r *reconciliation) recordGrownVolumes(ctx context.Context) outcome.Outcome {
-	return workload.RecordGrownVolumes(ctx, r.snap, journal(r.out, r.out.setGrown))
+	return workload.RecordGrownVolumes(ctx, r.env, r.snap)
 }
 
 func (r *reconciliation) recoverLostNodes(ctx context.Context) outcome.Outcome {

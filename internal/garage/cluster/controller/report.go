@@ -152,7 +152,6 @@ func (r *reporter) reportIneffective(warnings []string, emitted string) string {
 
 func (r *reporter) setLayout(plan layout.Plan)               { r.report.Layout = &plan }
 func (r *reporter) setRecovery(plan lostnode.Plan)           { r.report.Recovery = &plan }
-func (r *reporter) setGrown(grown []common.GrownVolume)      { r.report.GrownVolumes = &grown }
 func (r *reporter) setFactor(plan replicationfactor.Plan)    { r.report.Factor = &plan }
 func (r *reporter) setRollout(plan rollout.Plan)             { r.report.Rollout = &plan }
 func (r *reporter) setOperation(last *v1beta2.LastOperation) { r.report.Operation = last }

@@ -131,7 +131,6 @@ func (r Report) fillOperations(next *v1beta2.GarageClusterStatus) {
 	}
 
 	r.fillFactor(next)
-	next.GrownVolumes = ptr.Deref(r.GrownVolumes, next.GrownVolumes)
 	next.Progress = ptr.Deref(r.Progress, next.Progress)
 	next.CredentialSnapshots = r.snapshots(next.CredentialSnapshots)
 	next.LastOperation = cmp.Or(r.Operation, next.LastOperation)

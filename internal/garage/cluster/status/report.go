@@ -64,8 +64,6 @@ type Report struct {
 	// Recovery and Cycles are nil if the reconcile did not reach their steps.
 	Recovery *lostnode.Plan
 	Cycles   replace.Plan
-	// GrownVolumes is nil unless the reconcile changed that record.
-	GrownVolumes *[]common.GrownVolume
 	// HistoryLost is nil if the reconcile did not reach the records on the disks.
 	HistoryLost *bool
 	// Factor is nil if the reconcile did not reach the replication factor step.

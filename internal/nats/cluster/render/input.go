@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -44,7 +43,7 @@ type Input struct {
 	// Expanding is the capacity in bytes of the smallest PVC that is still below the requested size, or 0.
 	Expanding int64
 	// Grown lists the servers whose volume is larger than the spec requests.
-	Grown []common.GrownVolume
+	Grown []v1beta1.GrownVolume
 	// Regrowing has the present size in bytes of those volumes that were recreated smaller, by server.
 	Regrowing map[string]int64
 	// Leaving lists the ordinals of surplus servers that keep their routes until they are removed.
@@ -124,7 +123,7 @@ type Output struct {
 	// Limits are the lowest JetStream limits of any server. A nil limit uses the nats-server default.
 	Limits v1beta1.JetStreamEffectiveLimits
 	// GrownVolumes is Input.Grown.
-	GrownVolumes []common.GrownVolume
+	GrownVolumes []v1beta1.GrownVolume
 	// Endpoints are the addresses of the NATS cluster.
 	Endpoints v1beta1.Endpoints
 	// ClientTLS and RoutesTLS are the certificates that the servers mount, nil where a listener has none.

@@ -94,7 +94,7 @@ func (l limits) whileExpanding(in Input) limits {
 // claimSizes returns the size of the server's volume, if it is larger than the spec requests.
 func (p plan) claimSizes(server string) apply.ClaimSizes {
 	for _, volume := range p.grown {
-		if volume.Member == server {
+		if volume.Server == server {
 			return apply.ClaimSizes{volumeData: *volume.Size}
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
@@ -29,7 +28,7 @@ type plan struct {
 	// hasSecretPresets is true if the generated users are in the file with the secret settings.
 	hasSecretPresets bool
 	// grown and regrowing are those of Input.
-	grown     []common.GrownVolume
+	grown     []v1beta1.GrownVolume
 	regrowing map[string]int64
 	// clientTLS and routesTLS are the certificates to mount, nil where the listener has none.
 	clientTLS, routesTLS *Certificate

@@ -306,7 +306,7 @@ func TestRequestWithoutConsentToALossWaitsWhileOneIsPossible(t *testing.T) {
 }
 
 func TestMisspelledTermsDoNotAcceptALoss(t *testing.T) {
-	const rejected = `\[\] \S+ RecoveryBlocked: .*replace-lost-node has no effect.*`
+	const rejected = `\[\] \S+ RecoveryBlocked: .*replace-lost-node is invalid.*`
 	atRisk := all(vanished, unready(0))
 	expectDecisions(t, map[string]decideCase{
 		"misspelled":  {change: all(atRisk, requested(",noloss")), want: rejected},
@@ -316,6 +316,11 @@ func TestMisspelledTermsDoNotAcceptALoss(t *testing.T) {
 
 	in := healthy()
 	all(atRisk, requested(",noloss"))(in)
+	plan := Decide(*in)
+	correction := v1beta2.AnnotationReplaceLostNode + "=" + string(id(2)) + string(NoLoss)
+	if got := fmt.Sprint(plan.Waits()[0].Remedies); !strings.Contains(got, correction) {
+		t.Errorf("remedies = %s, want one that sets %s", got, correction)
+	}
 	if steps := Preview(*in); len(steps) != 1 || steps[0].Action != preview.Blocked {
 		t.Errorf("got the preview %+v", steps)
 	}

@@ -102,13 +102,13 @@ func (in Input) viewFor(node Node, now time.Time) view {
 func (v view) checks() []func(view) wait.Wait {
 	switch {
 	case v.node.fresh():
-		return []func(view) wait.Wait{checkNotSuspended, checkSchedulable}
+		return []func(view) wait.Wait{checkResumed, checkSchedulable}
 	case v.servesNoData():
-		return []func(view) wait.Wait{checkNotSuspended, checkPVCsRetained, checkSchedulable}
+		return []func(view) wait.Wait{checkResumed, checkPVCsRetained, checkSchedulable}
 	}
 
 	return []func(view) wait.Wait{
-		checkNotSuspended, checkNoOtherOperation, checkPVCsRetained, checkLimitsFit, checkSchedulable,
+		checkResumed, checkNoOtherOperation, checkPVCsRetained, checkLimitsFit, checkSchedulable,
 		checkNamesAvailable, checkIdentified, checkPodsReady, checkPeersWritable, checkHealthyTwice,
 	}
 }
@@ -132,8 +132,8 @@ func (v view) noLayoutConfirmed() bool {
 	return len(v.Members) > 0
 }
 
-// checkNotSuspended blocks while the user has suspended the node.
-func checkNotSuspended(v view) wait.Wait { return v.CheckSuspended(v.node.Name, v.node.Suspended) }
+// checkResumed blocks while the user has suspended the node.
+func checkResumed(v view) wait.Wait { return v.CheckSuspended(v.node.Name, v.node.Suspended) }
 
 // checkNoOtherOperation blocks while the arbiter gives priority to a drain or a layout change.
 func checkNoOtherOperation(v view) wait.Wait {

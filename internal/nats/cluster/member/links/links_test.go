@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nats-io/jwt/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -111,6 +112,14 @@ func TestResolveBlocksUnusableReferences(t *testing.T) {
 		"unreadable preload": {
 			change: preloading("x"),
 			want:   invalid, cause: "cannot be read",
+		},
+		"signed JWT with invalid claims": {
+			change: func(l *leaf) {
+				addEmptyImport := func(claims *jwt.AccountClaims) { claims.Imports.Add(&jwt.Import{}) }
+				app := operator.Amend(operator.Account("APP", nil), addEmptyImport)
+				l.account.Spec = natsv1beta1.NatsAccountTrustSpec{PublicKey: app.Key, JWT: app.JWT}
+			},
+			want: invalid, cause: "is invalid",
 		},
 		"token": {
 			change: func(l *leaf) { l.connection.Spec.Token.SecretKeyRef.Name = "token" },

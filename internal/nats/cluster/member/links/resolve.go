@@ -302,5 +302,12 @@ func (r Resolver) preloadProblem(key, token, earlier string) string {
 	case earlier != "" && earlier != token:
 		return "differs from another preloaded JWT of the same account"
 	}
+
+	// From 2.15.4, nats-server does not start with such a preload. Like the server, this check ignores the expiry.
+	var results jwt.ValidationResults
+	account.Validate(&results)
+	if errs := results.Errors(); len(errs) > 0 {
+		return "is invalid: " + errs[0].Error()
+	}
 	return ""
 }

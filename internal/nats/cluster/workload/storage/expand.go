@@ -11,7 +11,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -44,7 +43,7 @@ func requestedSize(cluster *v1beta1.NatsCluster) resource.Quantity {
 
 // undersized returns the planned servers whose bound PVC is smaller than the spec requests, or than it was before.
 func undersized(
-	cluster *v1beta1.NatsCluster, servers observe.Servers, grown []common.GrownVolume,
+	cluster *v1beta1.NatsCluster, servers observe.Servers, grown []v1beta1.GrownVolume,
 ) (found observe.Servers) {
 	size := requestedSize(cluster)
 	if size.IsZero() {

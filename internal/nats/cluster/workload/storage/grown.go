@@ -5,7 +5,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
-	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
@@ -19,7 +18,7 @@ import (
 // The status remembers each size, so that a server whose volume is lost gets one as large. A server that is new gets
 // the largest size, because it may receive the streams of any other. Nothing is listed if the spec sets a limit that
 // its own size can hold, because the data then needs no more.
-func Grown(cluster *v1beta1.NatsCluster, servers observe.Servers) (grown []common.GrownVolume) {
+func Grown(cluster *v1beta1.NatsCluster, servers observe.Servers) (grown []v1beta1.GrownVolume) {
 	requested := requestedSize(cluster)
 	if requested.IsZero() {
 		return nil
@@ -50,7 +49,7 @@ func Grown(cluster *v1beta1.NatsCluster, servers observe.Servers) (grown []commo
 		before := sizeOf(recorded, name)
 		isStillNeeded := isExpanding && !before.IsZero() && !size.IsZero()
 		if size.Cmp(requested) > 0 || isStillNeeded {
-			grown = append(grown, common.GrownVolume{Member: name, Size: &size})
+			grown = append(grown, v1beta1.GrownVolume{Server: name, Size: &size})
 		}
 	}
 	return grown
@@ -63,7 +62,7 @@ func Grown(cluster *v1beta1.NatsCluster, servers observe.Servers) (grown []commo
 func Regrowing(snap observe.Snapshot) map[string]int64 {
 	sizes := map[string]int64{}
 	for _, volume := range Grown(snap.Cluster, snap.Known()) {
-		server := snap.Known().Get(volume.Member)
+		server := snap.Known().Get(volume.Server)
 		present := pvcs.Size(server.PVC)
 		if present.IsZero() || present.Cmp(*volume.Size) >= 0 {
 			continue
@@ -94,9 +93,9 @@ func isShrinking(server observe.Server, requested resource.Quantity) bool {
 }
 
 // sizeOf returns the size of the server's volume, or zero if it is not listed.
-func sizeOf(grown []common.GrownVolume, server string) resource.Quantity {
+func sizeOf(grown []v1beta1.GrownVolume, server string) resource.Quantity {
 	for _, volume := range grown {
-		if volume.Member == server {
+		if volume.Server == server {
 			return *volume.Size
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -68,13 +67,13 @@ func TestGrown(t *testing.T) {
 		cluster.Spec.Replicas = 2
 		cluster.Spec.JetStream = &v1beta1.JetStream{VolumeClaimTemplate: &v1beta1.VolumeClaimTemplate{Spec: claimOf(tc.spec)}}
 		if tc.recorded != "" {
-			recorded := []common.GrownVolume{{Member: "q-0", Size: new(resource.MustParse(tc.recorded))}}
+			recorded := []v1beta1.GrownVolume{{Server: "q-0", Size: new(resource.MustParse(tc.recorded))}}
 			cluster.Status.JetStream = &v1beta1.JetStreamStatus{GrownVolumes: recorded}
 		}
 
 		got := ""
 		for _, volume := range Grown(cluster, observe.Servers{serverOn(0, tc.first), serverOn(1, tc.second)}) {
-			got += fmt.Sprint(volume.Member, "=", volume.Size, " ")
+			got += fmt.Sprint(volume.Server, "=", volume.Size, " ")
 		}
 		if got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
@@ -118,7 +117,7 @@ func TestLimitFollowsARecreatedVolumeOnlyIfTheDataFits(t *testing.T) {
 		cluster.Name = "q"
 		cluster.Spec.Replicas = 1
 		cluster.Spec.JetStream = &v1beta1.JetStream{VolumeClaimTemplate: &v1beta1.VolumeClaimTemplate{Spec: claimOf("20Gi")}}
-		recorded := []common.GrownVolume{{Member: "q-0", Size: new(resource.MustParse("30Gi"))}}
+		recorded := []v1beta1.GrownVolume{{Server: "q-0", Size: new(resource.MustParse("30Gi"))}}
 		cluster.Status.JetStream = &v1beta1.JetStreamStatus{GrownVolumes: recorded}
 
 		server := serverOn(0, tc.volume)
