@@ -81,8 +81,8 @@ func TestSlowRestartIsNotStalled(t *testing.T) {
 		s.Pod.DeletionTimestamp = new(metav1.NewTime(now.Add(time.Hour)))
 	})
 	expectWaits(t,
-		poll{minute: 0, report: healthy(stopping, silent, restarting), want: "RollingRestart/LameDuck"},
-		poll{minute: 59, report: healthy(stopping, silent, restarting), want: "RollingRestart/LameDuck"},
+		poll{minute: 0, report: healthy(stopping, silent, restarting), want: "RollingRestart/LameDuckEnded"},
+		poll{minute: 59, report: healthy(stopping, silent, restarting), want: "RollingRestart/LameDuckEnded"},
 		poll{minute: 60, report: healthy(stopping, silent, restarting), want: "RollingRestart/Settled"},
 		poll{minute: 65, report: healthy(lagging, copied(1), restarting), want: "RollingRestart/StreamsCopied"},
 		poll{minute: 300, report: healthy(lagging, copied(2), restarting), want: "RollingRestart/StreamsCopied"},

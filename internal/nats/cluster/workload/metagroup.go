@@ -140,8 +140,12 @@ var gateOneMetaGroup = wait.Gate{Name: "SingleMetaGroup", Reason: v1beta1.Reason
 // allow returns the consent to the action for every target.
 func (s Supercluster) allow(action string, targets ...string) consent.Consent {
 	const key = v1beta1.AnnotationAcceptMetaGroupChange
+	annotations := map[string]string{}
+	if s.Consent != "" {
+		annotations[key] = s.Consent
+	}
 	return consent.Consent{
-		On:    consent.Object(v1beta1.KindNatsCluster, s.Namespace, s.Name, map[string]string{key: s.Consent}),
+		On:    consent.Object(v1beta1.KindNatsCluster, s.Namespace, s.Name, annotations),
 		Key:   key,
 		Token: action + ":" + strings.Join(targets, ","+action+":"),
 		List:  true,

@@ -423,3 +423,11 @@ func TestMemberStartsWithOneServer(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAConsentThatWasSetIsReportedAsIgnored(t *testing.T) {
+	for value, want := range map[string]bool{"": false, "join:west": false, "yes": true} {
+		if got := (Supercluster{Consent: value}).allow("join", "west").Ignored(); (got != "") != want {
+			t.Errorf("%q: report = %q, want one: %t", value, got, want)
+		}
+	}
+}

@@ -288,11 +288,11 @@ func (d *decision) planAcceptance(node observe.Node) {
 	case !node.DrainRequested():
 		w = gateDeclaration.Closed("it also needs the annotation " + drain.Key + "=true").With(
 			drain.Remedy("If it is lost, complete the request").Discarding(lost...))
-	case replacement(node).Ignored() != "": // it may be meant to limit the loss
+	case hasInvalidReplacement(node):
 		corrected := replacement(node)
 		corrected.Token += string(NoLoss)
 		w = gateDeclaration.Closed("its annotation " + corrected.Key + " is invalid, and may be meant to limit the loss").
-			With(corrected.Remedy("If it is lost, correct that. The request then waits while data is at risk"))
+			With(corrected.Remedy("To replace it and delete its PVCs once no data is at risk, correct that"))
 	case exceedsConsent(d.Snapshot, node):
 		w = gateDeclaration.Closed("that was confirmed while no data was at risk, but now " +
 			WhyLossPossible(d.Snapshot, node) + ". The request continues if that ends").

@@ -31,7 +31,7 @@ func Preview(in Input) (steps preview.Steps) {
 		var kind Kind
 		switch {
 		case exceedsConsent(in.Snapshot, node):
-		case node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) && replacement(node).Ignored() != "":
+		case node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) && hasInvalidReplacement(node):
 		case node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) && !mustRefuse(in.Snapshot, node) && !isRefused(node):
 			kind = Accept
 		case node.Confirms(v1beta2.AnnotationAcceptDataVolumeLoss):

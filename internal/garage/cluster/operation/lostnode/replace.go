@@ -80,6 +80,12 @@ func replacement(node observe.Node) consent.Consent {
 	}
 }
 
+// hasInvalidReplacement reports whether the request to replace the node has an unknown value. "false" is no request.
+func hasInvalidReplacement(node observe.Node) bool {
+	request := replacement(node)
+	return consent.Value(request.On, request.Key) != "" && !request.Given()
+}
+
 // IsGenerated reports whether the operator has created the GarageNode from spec.storage.replicas and still manages it.
 // It deletes no other lost GarageNode, because it could not create that again.
 func IsGenerated(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {

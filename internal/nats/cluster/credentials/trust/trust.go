@@ -256,7 +256,21 @@ func (in Input) validate(now time.Time) string {
 		return fmt.Sprintf("its operatorJWT requires nats-server %s or newer, but spec.version is %s",
 			operator.AssertServerVersion, in.Version)
 	}
+	if problem := ClaimsProblem(account); problem != "" {
+		return "its systemAccountJWT " + problem
+	}
 	return signatureProblem(operator, account)
+}
+
+// ClaimsProblem returns why nats-server 2.15.4 would not start with the account preloaded, or "". Like the server, it
+// ignores the expiry.
+func ClaimsProblem(account *jwt.AccountClaims) string {
+	var results jwt.ValidationResults
+	account.Validate(&results)
+	if errs := results.Errors(); len(errs) > 0 {
+		return "is invalid: " + errs[0].Error()
+	}
+	return ""
 }
 
 // signatureProblem returns why the operator and account do not form a valid chain of trust, or "".

@@ -116,6 +116,10 @@ func TestDecide(t *testing.T) {
 			}, natsv1beta1.NatsOperatorTrustStatus{}),
 			reason: v1beta1.ReasonInvalidReference, wantText: "its operatorJWT names system account " + operator.System.Key,
 		},
+		"a system account with invalid claims": {
+			change: accountClaims(func(c *jwt.AccountClaims) { c.Imports.Add(&jwt.Import{}) }),
+			reason: v1beta1.ReasonInvalidReference, wantText: "its systemAccountJWT is invalid",
+		},
 		"an operator that names no system account": {
 			change: operatorClaims(func(c *jwt.OperatorClaims) { c.SystemAccount = "" }),
 		},

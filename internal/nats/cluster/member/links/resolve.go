@@ -31,6 +31,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/trust"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
@@ -302,12 +303,5 @@ func (r Resolver) preloadProblem(key, token, earlier string) string {
 	case earlier != "" && earlier != token:
 		return "differs from another preloaded JWT of the same account"
 	}
-
-	// From 2.15.4, nats-server does not start with such a preload. Like the server, this check ignores the expiry.
-	var results jwt.ValidationResults
-	account.Validate(&results)
-	if errs := results.Errors(); len(errs) > 0 {
-		return "is invalid: " + errs[0].Error()
-	}
-	return ""
+	return trust.ClaimsProblem(account)
 }
