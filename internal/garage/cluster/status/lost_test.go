@@ -91,7 +91,8 @@ func TestIgnoredDrainAnnotationIsReported(t *testing.T) {
 	for annotation, want := range map[string]string{
 		"":      "",
 		"false": "",
-		"yes": `garage.rajsingh.info/drain is "yes" and is ignored. Remove the annotation: ` +
+		"yes": `The node is not being drained; the value "yes" of garage.rajsingh.info/drain has no effect here. ` +
+			"Remove the annotation: " +
 			"kubectl annotate garagenode g-storage-1 -n ns garage.rajsingh.info/drain-. Set it to true to drain the node: " +
 			"kubectl annotate garagenode g-storage-1 -n ns --overwrite garage.rajsingh.info/drain=true",
 	} {

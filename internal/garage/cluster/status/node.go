@@ -222,7 +222,7 @@ func checkDrainAnnotation(node observe.Node, next v1beta1.GarageNodeStatus) wait
 		return gateDrainRequest.Closed("A gateway stores no objects and can be deleted without a drain").With(
 			request.Withdraw("Remove the annotation"))
 	case !node.DrainRequested():
-		return gateDrainRequest.Closedf("%s is %.63q and is ignored", request.Key, annotation).With(
+		return gateDrainRequest.Closed("The node is not being drained").With(
 			request.Withdraw("Remove the annotation"), request.Remedy("Set it to true to drain the node"))
 	case next.NodeID == "" && !node.External() && !observe.NeverInLayout(next):
 		return gateSourceID.Closed("The node cannot be drained until its Pod runs and reports a node ID").With(
