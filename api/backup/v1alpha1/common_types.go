@@ -2,6 +2,7 @@ package v1alpha1
 
 import (
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/common"
@@ -151,6 +152,10 @@ type JobTemplate struct {
 	// resources are those of the agent container. Defaults to requests of 100m CPU and 256Mi memory.
 	// +optional
 	Resources *corev1.ResourceRequirements `json:"resources,omitempty"`
+	// scratchVolume gives each Job a PVC for its temporary files, which is deleted with the Job's Pod. Defaults to an
+	// emptyDir on the Node's disk. A restore needs room there for the stream that it replaces.
+	// +optional
+	ScratchVolume ScratchVolume `json:"scratchVolume,omitzero"`
 	// podLabels are added to the Pods, for example to match a NetworkPolicy.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
@@ -193,6 +198,25 @@ type JobTemplate struct {
 	// assignedUID omits the user and group 65532 from the Pods, as the chart value podDefaults.assignedUIDs does for all.
 	// +optional
 	AssignedUID bool `json:"assignedUID,omitempty"`
+}
+
+// ScratchVolume is a generic ephemeral volume.
+type ScratchVolume struct {
+	// size is the size of the PVC in bytes, as a number with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
+	// +required
+	// +kubebuilder:validation:XIntOrString
+	// +kubebuilder:validation:Schemaless
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=20
+	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
+	// +kubebuilder:validation:XValidation:rule="!(type(self) in [int]) || self > 0",message="must be a positive size"
+	Size *resource.Quantity `json:"size,omitempty"`
+	// storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	StorageClassName string `json:"storageClassName,omitempty"`
 }
 
 // Phase is the step that a backup or a restore has reached.

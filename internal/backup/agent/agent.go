@@ -143,6 +143,9 @@ func (a *agent) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := a.repo.MeasureScratch(a.ScratchLimit, a.ScratchOnNode); err != nil {
+		return err
+	}
 	if len(a.Clusters) > 0 || a.Operation == task.Inspect {
 		a.result.OwnerCluster, err = a.repo.Holder(ctx)
 	}

@@ -98,7 +98,7 @@ func (v verifier) verifyCopy(ctx context.Context, c *repository.Copy) error {
 	}
 
 	// An archive that the destination does not deliver must not be inherited either.
-	isUnusable := failure.Reason(err) == task.Corrupt || c.Kind == task.Stream
+	isUnusable := failure.Reason(err) == task.Corrupt || (c.Kind == task.Stream && failure.Reason(err) != task.NoRoom)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()

@@ -57,7 +57,7 @@ var advice = map[string]string{
 	v1alpha1.ReasonNothingSelected:   "Correct the selectors or names",
 	v1alpha1.ReasonJobFailed:         "Use the same version for the controller and the agent",
 	v1alpha1.ReasonNotRestored:       "Restore it. If it is meant to be empty, exclude it until it has data",
-	v1alpha1.ReasonNoRoom:            "Raise the GarageBucket's quota, or add storage to the GarageCluster",
+	v1alpha1.ReasonNoRoom:            "Set or raise spec.job.scratchVolume.size",
 	owner.ReasonOwnedByOtherCluster:  "After the loss of a Kubernetes cluster, use the plugin's recover command",
 }
 
@@ -65,6 +65,7 @@ var advice = map[string]string{
 var copyAdvice = map[string]string{
 	v1alpha1.ReasonSourceFailed: "Check spec.source, and that the Job can reach both buckets",
 	v1alpha1.ReasonDiffers:      "Stop the writers and copy again. spec.deleteExtra removes what only the target has",
+	v1alpha1.ReasonNoRoom:       "Raise the GarageBucket's quota, or add storage to the GarageCluster",
 }
 
 func nothingSelected(schedule *v1alpha1.HoldfastBackupSchedule) error {

@@ -80,7 +80,7 @@ func IsFull(err error) bool {
 
 func isPermanent(err error) bool {
 	switch Reason(err) {
-	case task.Corrupt, task.RunNotFound, task.WouldOverwrite:
+	case task.Corrupt, task.RunNotFound, task.WouldOverwrite, task.NoRoom:
 		return true
 	default:
 		return isRefusedByVolume(err) || isRefusedByServer(err)

@@ -172,6 +172,12 @@ func (r Runner) start(ctx context.Context, spec Spec) (*batchv1.Job, error) {
 		Expires: r.Clock.Now().Add(Timeout(spec.Template) + sources.ExpiryMargin),
 	}
 
+	job := r.render(spec)
+	if spec.Template.ScratchVolume.Size == nil {
+		t.ScratchOnNode = true
+		t.ScratchLimit = job.Spec.Template.Spec.Containers[0].Resources.Limits.StorageEphemeral().Value()
+	}
+
 	var err error
 	t.Destination, err = r.Destination(ctx, spec.Destination, spec.Folder)
 	if err != nil {
@@ -202,7 +208,6 @@ func (r Runner) start(ctx context.Context, spec Spec) (*batchv1.Job, error) {
 		return nil, err
 	}
 
-	job := r.render(spec)
 	if err := r.Client.Create(ctx, job); err != nil {
 		return nil, fmt.Errorf("creating Job %s: %w", job.Name, err)
 	}

@@ -95,7 +95,7 @@ func (r Runner) render(spec Spec) *batchv1.Job {
 		Tolerations: template.Tolerations, ImagePullSecrets: template.ImagePullSecrets,
 		Volumes: []corev1.Volume{
 			{Name: "task", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: metadata.Name}}},
-			{Name: "scratch", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+			{Name: "scratch", VolumeSource: scratchSource(template.ScratchVolume, metadata.Labels)},
 		},
 	}
 
@@ -126,4 +126,19 @@ func (r Runner) render(spec Spec) *batchv1.Job {
 			Labels: podspec.Overlay(template.PodLabels, metadata.Labels), Annotations: template.PodAnnotations,
 		}},
 	}}
+}
+
+// scratchSource returns a volume that ends with its Pod, so that no Job can read the temporary files of another.
+func scratchSource(volume v1alpha1.ScratchVolume, labels map[string]string) corev1.VolumeSource {
+	if volume.Size == nil {
+		return corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
+	}
+
+	claim := &corev1.PersistentVolumeClaimTemplate{ObjectMeta: metav1.ObjectMeta{Labels: labels}}
+	claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
+	claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: *volume.Size}
+	if volume.StorageClassName != "" {
+		claim.Spec.StorageClassName = &volume.StorageClassName
+	}
+	return corev1.VolumeSource{Ephemeral: &corev1.EphemeralVolumeSource{VolumeClaimTemplate: claim}}
 }

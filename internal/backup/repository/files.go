@@ -61,17 +61,22 @@ func (d *Digester) Digest() task.Digest {
 	return task.Digest{Size: d.size, SHA256: hex.EncodeToString(d.hash.Sum(nil))}
 }
 
-// unknownSize is a size for Put. Only a volume supports it.
+// unknownSize is the size of content that is still being produced.
 const unknownSize = -1
 
 // Put writes size bytes to a file, in one attempt. An error of the reader is reported as task.SourceFailed.
 func (r *Repository) Put(ctx context.Context, name string, size int64, from io.Reader) (task.Digest, error) {
+	return r.put(ctx, name, size, size, from)
+}
+
+// put is Put for a size that can be unknownSize. The content is expected to have at most maxSize bytes.
+func (r *Repository) put(ctx context.Context, name string, size, maxSize int64, from io.Reader) (task.Digest, error) {
 	digester := NewDigester(from)
-	var body io.Reader = digester
+	body := io.TeeReader(digester, r.Counted(io.Discard))
 	var err error
-	storedSize := size
+	storedSize := maxSize
 	if r.cipher != nil {
-		storedSize = r.cipher.EncryptedSize(size)
+		storedSize = r.cipher.EncryptedSize(maxSize)
 		body, err = r.cipher.EncryptData(body)
 	}
 	if r.IsVolume() {
@@ -91,24 +96,28 @@ func (r *Repository) Put(ctx context.Context, name string, size int64, from io.R
 	case digester.size != size && size != unknownSize:
 		return task.Digest{}, failure.Wrap(task.SourceFailed, io.ErrUnexpectedEOF)
 	}
-	r.transferred.Add(digester.size)
 	return digester.Digest(), nil
 }
 
 // multipartSize is the size from which a file is uploaded in parts, each of which rclone gives a checksum.
 const multipartSize = 8 << 20
 
-// upload buffers a smaller file, because its checksum is a header.
+// upload buffers a smaller file, because its checksum is a header. The size can be an estimate: rclone derives only the
+// size of the parts from it, and the smallest parts suffice for 48 GiB.
 func (r *Repository) upload(ctx context.Context, name string, size int64, body io.Reader) error {
 	sums := map[rclonehash.Type]string{}
 	if size != unknownSize && size < multipartSize {
 		content := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
-		if _, err := content.ReadFrom(body); err != nil {
+		if _, err := content.ReadFrom(io.LimitReader(body, multipartSize)); err != nil {
 			return err
 		}
-		sums[rclonehash.MD5] = fmt.Sprintf("%x", md5.Sum(content.Bytes())) //nolint:gosec // see the import
-		body = content
 		size = int64(content.Len())
+		if size < multipartSize {
+			sums[rclonehash.MD5] = fmt.Sprintf("%x", md5.Sum(content.Bytes())) //nolint:gosec // see the import
+			body = content
+		} else {
+			body = io.MultiReader(content, body)
+		}
 	}
 	_, err := r.files.Put(ctx, body, object.NewStaticObjectInfo(r.stored(name), time.Now(), size, true, sums, nil))
 	return err
@@ -139,9 +148,11 @@ func (f *flusher) Read(p []byte) (int, error) {
 
 var errAborted = errors.New("the content is incomplete")
 
-// Write creates a file on a volume from what produce writes, in one attempt. It hashes and stores the content while
-// produce runs, and leaves no file after an error.
-func (r *Repository) Write(ctx context.Context, name string, produce func(io.Writer) error) (task.Digest, error) {
+// Write creates a file from what produce writes, in one attempt. It hashes and stores the content while produce runs,
+// and leaves no file after an error. S3 limits the number of parts, so above 48 GiB the content must fit in maxSize.
+func (r *Repository) Write(
+	ctx context.Context, name string, maxSize int64, produce func(io.Writer) error,
+) (task.Digest, error) {
 	content, pipe := io.Pipe()
 	produced := make(chan error, 1)
 	go func() {
@@ -153,7 +164,7 @@ func (r *Repository) Write(ctx context.Context, name string, produce func(io.Wri
 		produced <- err
 	}()
 
-	digest, err := r.Put(ctx, name, unknownSize, bufio.NewReaderSize(content, pipeBufferBytes))
+	digest, err := r.put(ctx, name, unknownSize, maxSize, bufio.NewReaderSize(content, pipeBufferBytes))
 	content.Close()
 	cause := <-produced
 	if errors.Is(err, errAborted) {
@@ -170,7 +181,7 @@ func destinationError(action, name string, err error) error {
 }
 
 // PutFile uploads a local file, with retries.
-func (r *Repository) PutFile(ctx context.Context, name string, file *os.File) (task.Digest, error) {
+func (r *Repository) PutFile(ctx context.Context, name string, file *ScratchFile) (task.Digest, error) {
 	info, err := file.Stat()
 	if err != nil {
 		return task.Digest{}, err
@@ -349,7 +360,7 @@ func (r *Repository) Download(ctx context.Context, name string, expected task.Di
 }
 
 // Fetch downloads a file into a TempFile and checks it, with retries. The result is positioned at its start.
-func (r *Repository) Fetch(ctx context.Context, name string, expected task.Digest) (*os.File, error) {
+func (r *Repository) Fetch(ctx context.Context, name string, expected task.Digest) (*ScratchFile, error) {
 	file, err := r.TempFile()
 	if err != nil {
 		return nil, err

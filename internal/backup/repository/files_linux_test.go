@@ -32,14 +32,14 @@ func TestWriteReportsTheSideThatFailed(t *testing.T) {
 		r, err := Open(ctx, task.Destination{Directory: volume, Password: password}, t.TempDir())
 		g.Expect(err).NotTo(gomega.HaveOccurred())
 
-		g.Expect(r.Write(ctx, "truncated", produce(truncated))).Error().To(gomega.MatchError(truncated))
+		g.Expect(r.Write(ctx, "truncated", 0, produce(truncated))).Error().To(gomega.MatchError(truncated))
 		g.Expect(os.ReadDir(volume)).To(gomega.BeEmpty())
 
 		g.Expect(os.Symlink("/dev/full", filepath.Join(volume, r.stored("full")))).To(gomega.Succeed())
-		_, err = r.Write(ctx, "full", produce(nil))
+		_, err = r.Write(ctx, "full", 0, produce(nil))
 		g.Expect(failure.Reason(err)).To(gomega.Equal(task.DestinationFailed))
 
-		g.Expect(r.Write(ctx, "whole", produce(nil))).
+		g.Expect(r.Write(ctx, "whole", 0, produce(nil))).
 			To(gomega.Equal(task.Digest{Size: 1 << 20, SHA256: hashOf(make([]byte, 1<<20))}))
 	}
 }

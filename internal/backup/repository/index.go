@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"os"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
@@ -60,7 +59,7 @@ func (r *Repository) Objects(ctx context.Context, item Item) iter.Seq2[task.Obje
 
 // An IndexWriter collects a bucket's index, and its file list for stock rclone, in the scratch directory.
 type IndexWriter struct {
-	index, list *os.File
+	index, list *ScratchFile
 	compressor  *gzip.Writer
 	lines       *bufio.Writer
 	item        Item
@@ -96,7 +95,7 @@ func (w *IndexWriter) Upload(ctx context.Context) (Item, error) {
 	listErr := w.lines.Flush()
 	err := errors.Join(indexErr, listErr)
 	w.item.Files = map[string]task.Digest{}
-	for name, file := range map[string]*os.File{indexFile: w.index, listFile: w.list} {
+	for name, file := range map[string]*ScratchFile{indexFile: w.index, listFile: w.list} {
 		if err == nil {
 			w.item.Files[name], err = w.draft.PutFile(ctx, w.item.Path(w.draft.Run, name), file)
 		}

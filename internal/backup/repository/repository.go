@@ -56,6 +56,7 @@ type Repository struct {
 	// volume is the mount point of a PVC, or "" for S3.
 	volume      string
 	scratch     string
+	room        room
 	transferred atomic.Int64
 	visited     atomic.Int64
 }
@@ -226,17 +227,5 @@ func (r *Repository) IsVolume() bool { return r.volume != "" }
 // Visited returns the number of files that were listed or removed.
 func (r *Repository) Visited() int64 { return r.visited.Load() }
 
-// Transferred returns the number of bytes written to the destination or read from it.
+// Transferred returns the number of bytes written to the destination or read from it, and those of Counted.
 func (r *Repository) Transferred() int64 { return r.transferred.Load() }
-
-// ScratchDir returns the directory for temporary data.
-func (r *Repository) ScratchDir() string { return r.scratch }
-
-// TempFile returns a file in the scratch directory that disappears when it is closed.
-func (r *Repository) TempFile() (*os.File, error) {
-	file, err := os.CreateTemp(r.scratch, "")
-	if err != nil {
-		return nil, err
-	}
-	return file, os.Remove(file.Name())
-}

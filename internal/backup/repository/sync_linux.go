@@ -24,3 +24,10 @@ func startWriteback(name string) {
 		_ = unix.SyncFileRange(int(file.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
 	}
 }
+
+// diskSpace returns the available and the total bytes of the file system of dir.
+func diskSpace(dir string) (free, total int64, err error) {
+	var stat unix.Statfs_t
+	err = unix.Statfs(dir, &stat)
+	return int64(stat.Bavail) * stat.Frsize, int64(stat.Blocks) * stat.Frsize, err
+}

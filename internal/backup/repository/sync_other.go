@@ -2,8 +2,13 @@
 
 package repository
 
-import "errors"
+import (
+	"errors"
+	"math"
+)
 
 func syncVolume(string) error { return errors.ErrUnsupported }
 
 func startWriteback(string) {}
+
+func diskSpace(string) (free, total int64, err error) { return math.MaxInt64, math.MaxInt64, nil }

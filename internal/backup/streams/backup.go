@@ -1,26 +1,19 @@
 package streams
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"hash/maphash"
 	"io"
 	"log/slog"
-	"maps"
-	"os"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/nats-io/jsm.go"
 	"github.com/nats-io/jsm.go/api"
-	"github.com/nats-io/jsm.go/backup"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
@@ -36,56 +29,181 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 		return nil, err
 	}
 
-	a, err := c.capture(ctx, draft, scope{stream: item.Name}, &item, base)
-	if consumer := unavailableConsumer(err); consumer != "" {
-		of, lacking := c.scopeWithout(ctx, item.Name, consumer)
-		if lacking != "" && !c.outlivesConsumers(ctx, item.Name) {
-			return nil, err
-		}
-
-		a, err = c.capture(ctx, draft, of, &item, base)
-		if lacking != "" {
-			item.LacksConsumers = true
-			item.Problem = strings.TrimSuffix(lacking+"; "+item.Problem, "; ")
-		}
+	s := capture{client: c, draft: draft, blank: item, entry: entry, base: base}
+	copied, err := s.run(ctx, scope{stream: item.Name})
+	consumer := unavailableConsumer(err)
+	if consumer == "" {
+		return copied, err
 	}
-	if a == nil {
+
+	of, lacking := c.scopeWithout(ctx, item.Name, consumer)
+	if lacking != "" && !c.outlivesConsumers(ctx, item.Name) {
 		return nil, err
 	}
-	defer a.close()
-
-	a.summarize(&item)
-	isSame := item.Fingerprint == base.Fingerprint && a.file != nil && !a.legacy
-	if isSame && !entry.IsDamaged() && !draft.HasOneArchive(item) {
-		item.StoredIn = base.StoredIn
-		item.Files = base.Files
-		item.Upkeep = base.Upkeep
-		item.Unchecked = base.Unchecked && !entry.IsVerified()
-		exist, err := draft.Extend(ctx, &item.Upkeep,
-			item.Path(item.StoredIn, jsm.SnapshotMetaFile), item.Path(item.StoredIn, a.fileName()))
-		if err != nil {
-			return &item, err
-		}
-		if exist {
-			return &item, nil
-		}
+	copied, err = s.run(ctx, of)
+	if copied != nil && lacking != "" {
+		copied.LacksConsumers = true
+		copied.Problem = strings.TrimSuffix(lacking+"; "+copied.Problem, "; ")
 	}
-	return &item, a.store(ctx, draft, &item)
+	return copied, err
 }
 
-func (a *archive) store(ctx context.Context, draft *repository.Draft, item *repository.Item) error {
-	item.StoredIn = draft.Run
-	item.Files = map[string]task.Digest{}
-	item.Upkeep = draft.Fresh()
-	meta, err := json.MarshalIndent(a.description, "", "  ")
-	if err == nil {
-		item.Files[jsm.SnapshotMetaFile], err = draft.PutBytes(ctx, item.Path(draft.Run, jsm.SnapshotMetaFile), meta)
+// A capture copies one stream to a run.
+type capture struct {
+	client *Client
+	draft  *repository.Draft
+	// blank has only the item's name.
+	blank repository.Item
+	// entry and base describe the previous copy, if any.
+	entry *repository.Copy
+	base  repository.Item
+
+	// The other fields belong to the current attempt.
+	scope   scope
+	before  *description
+	archive *archive
+	item    repository.Item
+}
+
+// run returns the new copy, or nil if the stream was deleted.
+func (s *capture) run(ctx context.Context, of scope) (*repository.Item, error) {
+	s.scope = of
+	s.scope.addsReplaced = true
+	isDeleted := false
+	err := failure.Retry(ctx, func() (err error) {
+		// A cluster does not answer a snapshot request for a stream that does not exist.
+		s.before, err = s.client.describe(ctx, of.stream)
+		if err == nil && s.before != nil {
+			err = s.attempt(ctx)
+		}
+		isDeleted = s.before == nil || hasCode(err, codeStreamNotFound)
+		if isDeleted {
+			return s.client.checkDeleted(ctx, of.stream)
+		}
+		return err
+	})
+	if err != nil || isDeleted {
+		return nil, err
 	}
-	item.Files[a.fileName()] = a.stored
-	if err == nil && a.file != nil {
-		item.Files[a.fileName()], err = draft.PutFile(ctx, item.Path(draft.Run, a.fileName()), a.file)
+	if s.item.StoredIn != s.draft.Run {
+		return &s.item, nil
+	}
+
+	meta, err := json.MarshalIndent(s.archive.description, "", "  ")
+	if err == nil {
+		s.item.Files[jsm.SnapshotMetaFile], err = s.draft.PutBytes(ctx, s.path(jsm.SnapshotMetaFile), meta)
+	}
+	return &s.item, err
+}
+
+func (s *capture) path(file string) string { return s.blank.Path(s.draft.Run, file) }
+
+// attempt inherits or stores the archive.
+func (s *capture) attempt(ctx context.Context) error {
+	if !s.client.readsArchives() {
+		return s.storeSpooled(ctx)
+	}
+	isInherited, err := s.inherit(ctx)
+	if err == nil && !isInherited {
+		err = s.storeDirectly(ctx)
+	}
+	if errors.Is(err, errLegacy) {
+		return s.storeSpooled(ctx)
 	}
 	return err
+}
+
+// inherit takes the files of the previous copy if a snapshot shows no difference, and reports whether it did.
+func (s *capture) inherit(ctx context.Context) (bool, error) {
+	state := s.before.State
+	looksSame := s.base.Fingerprint != "" && state.LastSeq == s.base.LastSequence && int64(state.Bytes) == s.base.Bytes
+	if !looksSame || s.entry.IsDamaged() || s.draft.HasOneArchive(s.blank) {
+		return false, nil
+	}
+	if err := s.write(ctx, s.draft.Counted(io.Discard)); err != nil {
+		return false, err
+	}
+	if s.item.Fingerprint != s.base.Fingerprint {
+		return false, nil
+	}
+
+	item := &s.item
+	item.StoredIn = s.base.StoredIn
+	item.Files = s.base.Files
+	item.Upkeep = s.base.Upkeep
+	item.Unchecked = s.base.Unchecked && !s.entry.IsVerified()
+	return s.draft.Extend(ctx, &item.Upkeep,
+		item.Path(item.StoredIn, jsm.SnapshotMetaFile), item.Path(item.StoredIn, jsm.SnapshotDataFile))
+}
+
+// storeDirectly writes a snapshot to the run without a local copy.
+func (s *capture) storeDirectly(ctx context.Context) error {
+	size := int64(s.before.State.Bytes)
+	maxSize := size + size/4 // for the consumers and the appended messages
+	write := func(to io.Writer) error { return s.write(ctx, to) }
+	digest, err := s.draft.Write(ctx, s.path(jsm.SnapshotDataFile), maxSize, write)
+	s.setStored(digest)
+	return err
+}
+
+// write takes a snapshot in the current format.
+func (s *capture) write(ctx context.Context, to io.Writer) error {
+	of := s.scope
+	of.refusesLegacy = true
+	s.archive = &archive{}
+	if err := s.client.record(ctx, s.draft.Repository, of, s.archive, to); err != nil {
+		return err
+	}
+	return s.assess(ctx)
+}
+
+// storeSpooled takes a snapshot in any format. A legacy one can be completed only from a local file.
+func (s *capture) storeSpooled(ctx context.Context) error {
+	size := int64(s.before.State.Bytes)
+	if replacesMessages(s.before.Config) {
+		size *= legacyCopies
+	}
+	space, err := s.draft.Reserve(ctx, size)
+	if err != nil {
+		return err
+	}
+	defer space.Release()
+
+	s.archive, err = s.client.snapshot(ctx, s.draft.Repository, s.scope)
+	if err != nil {
+		return err
+	}
+	defer s.archive.close()
+	if s.archive.legacy && replacesMessages(s.archive.Config) {
+		completed, err := s.client.completeLegacy(ctx, s.draft.Repository, s.archive)
+		if err != nil {
+			return err
+		}
+		if completed != nil {
+			defer completed.close()
+			s.archive = completed
+		}
+	}
+
+	if err := s.assess(ctx); err != nil {
+		return err
+	}
+	digest, err := s.draft.PutFile(ctx, s.path(s.archive.fileName()), s.archive.file)
+	s.setStored(digest)
+	return err
+}
+
+// assess describes the archive in a new item.
+func (s *capture) assess(ctx context.Context) error {
+	s.item = s.blank
+	s.archive.summarize(&s.item)
+	return s.client.checkLoss(ctx, s.archive, s.before, &s.item, s.base)
+}
+
+func (s *capture) setStored(digest task.Digest) {
+	s.item.StoredIn = s.draft.Run
+	s.item.Files = map[string]task.Digest{s.archive.fileName(): digest}
+	s.item.Upkeep = s.draft.Fresh()
 }
 
 // summarize sets the item's totals and fingerprint, and what retention needs to notice a loss.
@@ -117,42 +235,15 @@ func (a *archive) summarize(item *repository.Item) {
 // drains reports whether acknowledgements remove messages.
 func drains(config object) bool { return config.text("retention") != "limits" }
 
-// capture returns a complete snapshot, or nil if the stream was deleted. If the stream has new messages and never
-// replaces old ones, the first attempt writes straight to a destination volume. Retries use a local file,
-// because the volume may be too slow for the server.
-func (c *Client) capture(
-	ctx context.Context, draft *repository.Draft, of scope, item *repository.Item, base repository.Item,
-) (a *archive, err error) {
-	mayBeDirect := draft.IsVolume() && c.readsArchives()
-	err = failure.Retry(ctx, func() error {
-		// A cluster does not answer a snapshot request for a stream that does not exist.
-		current, err := c.describe(ctx, item.Name)
-		switch {
-		case err != nil || current == nil: // there is nothing to snapshot; both are handled below
-		case mayBeDirect && !replacesMessages(current.Config) && current.State.LastSeq != base.LastSequence:
-			mayBeDirect = false
-			a, err = c.directSnapshot(ctx, draft, of, *item)
-		default:
-			a, err = c.completeSnapshot(ctx, draft.Repository, of)
-		}
+// A server reports lost messages only together with a list of all deleted sequences, of about ten bytes each.
+const (
+	// maxDetails is the longest list that is requested. It takes a third of the server's default max_pending.
+	maxDetails = 2_000_000
+	// fewDetails is the longest list that several workers request at a time.
+	fewDetails = 50_000
+)
 
-		if a != nil {
-			if err = c.checkLoss(ctx, a, current, item, base); err != nil {
-				a.close()
-				a = nil
-			}
-		}
-		if current == nil || hasCode(err, codeStreamNotFound) {
-			return c.checkDeleted(ctx, item.Name)
-		}
-		return err
-	})
-	return a, err
-}
-
-// maxDetails is the number of deleted messages up to which the server is asked to list them. It reports lost messages
-// only together with that list.
-const maxDetails = 500_000
+var manyDetails sync.Mutex
 
 // maxLost is the number of lost sequences that a copy's record keeps.
 const maxLost = 100
@@ -161,6 +252,14 @@ const maxLost = 100
 func (c *Client) checkLoss(
 	ctx context.Context, a *archive, before *description, item *repository.Item, base repository.Item,
 ) error {
+	switch deleted := before.State.NumDeleted; {
+	case deleted > maxDetails:
+		slog.Warn("The stream has too many gaps to ask its leader for lost messages", "stream", item.Name, "gaps", deleted)
+	case deleted > fewDetails:
+		manyDetails.Lock()
+		defer manyDetails.Unlock()
+	}
+
 	var after description
 	request := object{"deleted_details": before.State.NumDeleted <= maxDetails}
 	if err := c.call(ctx, "STREAM.INFO."+item.Name, request, &after); err != nil {
@@ -269,26 +368,6 @@ func stillMissing(lost []uint64, state api.StreamState) []uint64 {
 	})
 }
 
-// directSnapshot writes a snapshot to the run without a local copy.
-func (c *Client) directSnapshot(
-	ctx context.Context, draft *repository.Draft, of scope, item repository.Item,
-) (*archive, error) {
-	a := &archive{}
-	stored, err := draft.Write(ctx, item.Path(draft.Run, jsm.SnapshotDataFile), func(to io.Writer) error {
-		err := c.record(ctx, of, a, to)
-		if err == nil && (a.legacy || replacesMessages(a.Config)) {
-			return failure.New(task.SourceFailed, "the stream has just been changed, or its leader is an older server")
-		}
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	a.stored = stored
-	a.State.Msgs = a.messages
-	return a, nil
-}
-
 // checkDeleted fails if the account still has a stream. "Not found" is also the answer of a server that has not loaded
 // it.
 func (c *Client) checkDeleted(ctx context.Context, stream string) error {
@@ -297,34 +376,6 @@ func (c *Client) checkDeleted(ctx context.Context, stream string) error {
 		return failure.New(task.SourceFailed, "the account has this stream, but its server has not loaded it")
 	}
 	return err
-}
-
-// completeSnapshot returns a snapshot that has every key.
-//
-// The server fixes the last sequence and then reads the live stream. If a key is overwritten before the server reaches
-// it, the old message is gone and the new one is out of range. The snapshot is then completed with the current values.
-func (c *Client) completeSnapshot(ctx context.Context, repo *repository.Repository, of scope) (*archive, error) {
-	a, err := c.snapshot(ctx, repo, of)
-	if err != nil {
-		return nil, err
-	}
-
-	var completed *archive
-	if replacesMessages(a.Config) {
-		if a.legacy {
-			completed, err = c.completeLegacy(ctx, repo, a)
-		} else if a.messages < a.State.Msgs {
-			completed, err = c.complete(ctx, repo, a)
-		}
-	}
-	if !a.legacy { // the messages of a legacy archive are not counted
-		a.State.Msgs = a.messages
-	}
-	if err == nil && completed == nil {
-		return a, nil
-	}
-	a.close()
-	return completed, err
 }
 
 // replacesMessages reports whether a new message can remove an older one on the same subject.
@@ -350,233 +401,19 @@ func (c *Client) completeLegacy(ctx context.Context, repo *repository.Repository
 	}
 	defer converted.close()
 	a.State.LastSeq = converted.State.LastSeq // the archive can have messages that replaced others during the snapshot
-	return c.complete(ctx, repo, converted)
-}
 
-// complete returns the archive with newer messages added, or nil if it lacks none.
-func (c *Client) complete(ctx context.Context, repo *repository.Repository, a *archive) (*archive, error) {
-	spool, err := repo.TempFile()
-	if err != nil {
-		return nil, err
-	}
-	defer spool.Close()
-
-	t := &tail{client: c, stream: a.Config.text("name"), after: a.State.LastSeq, spool: spool, found: map[uint64]spooled{}}
-	if err := t.collect(ctx, a); err != nil {
-		return nil, err
-	}
-	if len(t.found) == 0 {
-		return nil, nil
-	}
-
-	slog.Info("Adding messages that replaced others during the snapshot", "stream", t.stream, "messages", len(t.found))
-	sequences := slices.Sorted(maps.Keys(t.found))
-	completed := new(*a)
-	state := &completed.State
-	state.Msgs = a.messages + uint64(len(sequences))
-	state.Bytes += uint64(t.size)
-	state.FirstSeq = max(state.FirstSeq, 1)
-	state.LastSeq = sequences[len(sequences)-1]
-	state.LastTime = t.found[state.LastSeq].time
-	completed.file, err = repo.TempFile()
-	if err != nil {
-		return nil, err
-	}
-
-	out := bufio.NewWriter(completed.file)
-	err = a.rewrite(out, edits{
-		state: func(entry *backup.State) {
-			state.Consumers = entry.State.Consumers
-			entry.State = *state
-		},
-		extra: func(write func(*backup.Message) error) (err error) {
-			for _, sequence := range sequences {
-				writeErr := write(t.message(sequence))
-				err = cmp.Or(err, writeErr)
-			}
-			return err
-		},
+	completed := &archive{description: converted.description, end: converted.end}
+	wasUsed := func() bool { return completed.end > 0 }
+	err = completed.spool(repo, func(to io.Writer) error {
+		return c.complete(ctx, repo, completed, converted.open(), to, wasUsed)
 	})
-
-	flushErr := out.Flush()
-	if err := cmp.Or(err, flushErr); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if completed.appended == 0 {
 		completed.close()
-		return nil, err
-	}
-	return completed, nil
-}
-
-// tailRequests is the number of subjects that a tail fetches at a time.
-const tailRequests = 16
-
-// A tail collects messages that follow a snapshot, in a local file.
-type tail struct {
-	client *Client
-	stream string
-	// after is the snapshot's last sequence.
-	after uint64
-
-	mutex sync.Mutex
-	spool *os.File
-	size  int64
-	found map[uint64]spooled
-}
-
-type spooled struct {
-	subject                 string
-	time                    time.Time
-	offset, header, payload int64
-}
-
-func (t *tail) add(message *api.StoredMsg) error {
-	t.mutex.Lock()
-	defer t.mutex.Unlock()
-	t.found[message.Sequence] = spooled{
-		subject: message.Subject,
-		time:    message.Time,
-		offset:  t.size,
-		header:  int64(len(message.Header)),
-		payload: int64(len(message.Data)),
-	}
-	n, err := t.spool.Write(slices.Concat(message.Header, message.Data))
-	t.size += int64(n)
-	return err
-}
-
-func (t *tail) message(sequence uint64) *backup.Message {
-	m := t.found[sequence]
-	return &backup.Message{
-		Subject: m.subject, Seq: sequence, Ts: m.time.UnixNano(), HdrSize: m.header, PayloadSize: m.payload,
-		Body: io.NewSectionReader(t.spool, m.offset, m.header+m.payload),
-	}
-}
-
-// collect fetches the last message of each subject whose last message the archive may lack. Asking by subject ends in
-// bounded time, which following the stream would not if clients write faster than the agent reads.
-func (t *tail) collect(ctx context.Context, a *archive) error {
-	isCurrent, err := currentSubjects(a)
-	if err != nil {
-		return err
-	}
-
-	bucket, isObjectStore := strings.CutPrefix(t.stream, "OBJ_")
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(tailRequests)
-	listSubjects := func(offset int) ([]string, int, error) {
-		var page struct {
-			description
-			Total int `json:"total"`
-		}
-		err := t.client.call(ctx, "STREAM.INFO."+t.stream, object{"subjects_filter": ">", "offset": offset}, &page)
-		if err == nil && page.isLeaderless() {
-			err = errNoLeader
-		}
-		return slices.Collect(maps.Keys(page.State.Subjects)), page.Total, err
-	}
-
-	err = eachSorted(ctx, listSubjects, func(subject string) error {
-		switch {
-		case isObjectStore && strings.HasPrefix(subject, "$O."+bucket+".M."):
-			group.Go(func() error { return t.addObject(ctx, bucket, subject) })
-		case isObjectStore && strings.HasPrefix(subject, "$O."+bucket+".C."): // addObject fetches the chunks
-		case !isCurrent(subject):
-			group.Go(func() error { return t.addLast(ctx, subject) })
-		}
-		return ctx.Err()
-	})
-	fetchErr := group.Wait()
-	return cmp.Or(fetchErr, err)
-}
-
-// currentSubjects returns a test for subjects whose last message in the archive was their current one at some time
-// during the snapshot. That is certain only if the stream keeps one message per subject.
-func currentSubjects(a *archive) (func(subject string) bool, error) {
-	var hashes []uint64
-	var err error
-	seed := maphash.MakeSeed()
-	if a.Config.number("max_msgs_per_subject") == 1 {
-		err = walk(a.open(), func(entry backup.Item) error {
-			if message, ok := entry.(*backup.Message); ok {
-				hashes = append(hashes, maphash.String(seed, message.Subject))
-			}
-			return nil
-		})
-	}
-
-	slices.Sort(hashes)
-	return func(subject string) bool {
-		_, found := slices.BinarySearch(hashes, maphash.String(seed, subject))
-		return found
-	}, err
-}
-
-// get returns nil if there is no such message, or if it is within the snapshot's range.
-func (t *tail) get(ctx context.Context, request object) (*api.StoredMsg, error) {
-	var response struct {
-		Message *api.StoredMsg `json:"message"`
-	}
-	err := failure.Retry(ctx, func() error { return t.client.call(ctx, "STREAM.MSG.GET."+t.stream, request, &response) })
-	isInSnapshot := response.Message != nil && response.Message.Sequence <= t.after
-	if isInSnapshot || hasCode(err, codeNoMessage) {
 		return nil, nil
 	}
-	return response.Message, err
-}
-
-func (t *tail) addLast(ctx context.Context, subject string) error {
-	message, err := t.get(ctx, object{"last_by_subj": subject})
-	if message == nil {
-		return err
-	}
-	return t.add(message)
-}
-
-// addObject adds the current version of an object: its chunks, and then the message that describes it. A client removes
-// the chunks of a version only after it has replaced that message, so they are complete if the message is still there.
-func (t *tail) addObject(ctx context.Context, bucket, subject string) error {
-	const attempts = 100
-	meta, err := t.get(ctx, object{"last_by_subj": subject})
-	for range attempts {
-		if meta == nil {
-			return err
-		}
-		var info object
-		_ = json.Unmarshal(meta.Data, &info) // a message that is no description has no chunks
-		var chunks []uint64
-		chunks, err = t.addChunks(ctx, "$O."+bucket+".C."+info.text("nuid"), meta.Sequence)
-		if err != nil {
-			return err
-		}
-
-		read := meta
-		meta, err = t.get(ctx, object{"last_by_subj": subject})
-		if meta != nil && meta.Sequence == read.Sequence {
-			return t.add(meta)
-		}
-		t.mutex.Lock()
-		for _, sequence := range chunks {
-			delete(t.found, sequence)
-		}
-		t.mutex.Unlock()
-	}
-	return failure.Wrap(task.SourceFailed, fmt.Errorf("the object %s was replaced %d times while it was read. "+
-		"Run the backup when it changes less often, or exclude this object store", subject, attempts))
-}
-
-// addChunks adds the chunks that follow the snapshot, until it reaches the given sequence, and returns their sequences.
-func (t *tail) addChunks(ctx context.Context, subject string, before uint64) ([]uint64, error) {
-	var added []uint64
-	next := t.after + 1
-	for next < before {
-		chunk, err := t.get(ctx, object{"seq": next, "next_by_subj": subject})
-		if chunk == nil {
-			return added, err
-		}
-		added = append(added, chunk.Sequence)
-		if err := t.add(chunk); err != nil {
-			return added, err
-		}
-		next = chunk.Sequence + 1
-	}
-	return added, nil
+	completed.State.Msgs += completed.appended
+	return completed, nil
 }

@@ -2,7 +2,8 @@
 //
 // jsm.go reads and writes the archives. The transfers are implemented here, because jsm.go's own buffer a snapshot
 // without limit, drop configuration fields that they do not know, and refuse memory streams and new names. The server
-// ends a transfer after five seconds of silence, so an archive passes through a local file, except on its way to a PVC.
+// ends a transfer after five seconds of silence, so both directions keep it alive while the destination is slow.
+// Only the archives of servers before 2.15, and the stream that a restore replaces, pass through a local file.
 package streams
 
 import (

@@ -143,8 +143,9 @@ func (s *survey) follow(own uint64, source []string) {
 	}
 }
 
-// examine surveys the archive. It also finds a refusal that the server would report only after the target is gone.
-func (r *Restore) examine(a *archive) (*survey, error) {
+// examine checks and surveys the archive. It also finds a refusal that the server would report only after the target
+// is gone.
+func (r *Restore) examine(ctx context.Context, a *archive) (*survey, error) {
 	s := r.newSurvey(a.Config)
 	if a.legacy { // only its state is readable
 		if s.isExpired(time.Since(a.State.LastTime), "") {
@@ -155,7 +156,7 @@ func (r *Restore) examine(a *archive) (*survey, error) {
 		return s, nil
 	}
 
-	err := s.read(a.open())
+	err := a.read(ctx, s.read)
 	if limit := r.Client.conn.MaxPayload(); err == nil && s.largest > limit {
 		err = failure.New(task.SourceFailed, "a message has %d bytes. Raise max_payload, which is %d", s.largest, limit)
 	}
@@ -219,12 +220,17 @@ func (r *Restore) predict(ctx context.Context) ([]task.Item, error) {
 
 	mayExpire := config["allow_msg_ttl"] == true || found.isExpired(time.Since(r.archived.State.FirstTime), "")
 	if mayExpire || config["sources"] != nil {
+		space, err := r.Repository.Reserve(ctx, legacyScratch(r.Item))
+		if err != nil {
+			return nil, err
+		}
+		defer space.Release()
 		a, err := r.open(ctx)
 		if err != nil {
 			return nil, err
 		}
 		defer a.close()
-		found, err = r.examine(a)
+		found, err = r.examine(ctx, a)
 		if err != nil {
 			return nil, err
 		}
@@ -363,7 +369,7 @@ func (r *Restore) ReadBack(ctx context.Context) (int64, error) {
 	} else {
 		err = failure.Retry(ctx, func() error {
 			found = r.newSurvey(current.Config)
-			_, err := r.Client.receive(ctx, scope{stream: r.Target.As}, found.read)
+			err := r.Client.receive(ctx, scope{stream: r.Target.As}, &description{}, found.read)
 			return failure.Wrap(task.SourceFailed, err)
 		})
 	}

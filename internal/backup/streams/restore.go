@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/nats-io/jsm.go/backup"
+	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/overwrite"
@@ -139,14 +140,20 @@ func (r *Restore) Apply(ctx context.Context) error {
 		return nil
 	}
 
+	space, err := r.reserve(ctx, current)
+	if err != nil {
+		return err
+	}
+	defer space.Release()
+
 	a, err := r.open(ctx)
 	if err != nil {
 		return err
 	}
 	defer a.close()
 
-	config := r.config(a.Config, current)
-	found, err := r.examine(a)
+	config := a.withRoomForConsumers(r.config(a.Config, current))
+	found, err := r.examine(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -157,6 +164,37 @@ func (r *Restore) Apply(ctx context.Context) error {
 		return err
 	}
 	return failure.Retry(ctx, func() error { return r.finish(ctx, a.Config) })
+}
+
+// reserve reserves the scratch space for the archive, and for the snapshot of replaceOrPutBack.
+func (r *Restore) reserve(ctx context.Context, current *description) (*repository.Reservation, error) {
+	if current == nil || current.State.Bytes == 0 || r.facts(current).Partial {
+		return r.Repository.Reserve(ctx, legacyScratch(r.Item))
+	}
+	space, err := r.Repository.Reserve(ctx, legacyScratch(r.Item)+int64(current.State.Bytes))
+	if err != nil {
+		return nil, fmt.Errorf("to put %s back if its restore fails, %w, or delete the stream first", r.Target.As, err)
+	}
+	return space, nil
+}
+
+// exceedsConsumerLimit reports whether a standalone server would refuse some of the consumers. The stream's limit may
+// have been lowered, or its server had a higher default. Older servers check no limit in a restore.
+func (a *archive) exceedsConsumerLimit() bool {
+	limit := a.Config.number("max_consumers")
+	if limit <= 0 {
+		limit = server.JSDefaultMaxConsumersPerStream
+	}
+	return !a.legacy && int64(a.State.Consumers) > limit
+}
+
+// withRoomForConsumers returns a configuration that admits all consumers. The account's limit still applies.
+func (a *archive) withRoomForConsumers(config object) object {
+	config = maps.Clone(config)
+	if a.exceedsConsumerLimit() {
+		config["max_consumers"] = a.State.Consumers
+	}
+	return config
 }
 
 // replaceOrPutBack holds a snapshot of the target meanwhile, because the server examines a restore only after the
@@ -197,15 +235,20 @@ func (r *Restore) putBack(ctx context.Context, previous *archive, cause error) e
 		if err := r.deleteTarget(ctx); err != nil {
 			return err
 		}
-		return r.Client.send(ctx, previous, previous.Config, edits{})
+		return r.Client.send(ctx, previous, previous.withRoomForConsumers(previous.Config), edits{})
 	})
+	if err == nil && previous.exceedsConsumerLimit() {
+		err = failure.Retry(ctx, func() error {
+			return r.Client.call(ctx, "STREAM.UPDATE."+r.Target.As, previous.Config, nil)
+		})
+	}
 	if err != nil {
 		return fmt.Errorf("%w. Putting the earlier stream back failed too: %w", cause, err)
 	}
 	return fmt.Errorf("%w. The earlier stream was put back", cause)
 }
 
-// open downloads the archive, in the format of the target's server.
+// open returns the archive, in the format of the target's server.
 func (r *Restore) open(ctx context.Context) (*archive, error) {
 	a, err := fetch(ctx, r.Repository, r.Item)
 	if err != nil {
@@ -290,6 +333,10 @@ func (r *Restore) replace(ctx context.Context, a *archive, config object) (err e
 		if err == nil {
 			return nil
 		}
+		if strings.Contains(err.Error(), "maximum consumers limit") {
+			return fmt.Errorf("%w. Raise the account's limit or the server's default_max_consumers to %d", err,
+				a.State.Consumers)
+		}
 		if adapted := r.adapt(config, err); !adapted {
 			return err
 		}
@@ -345,9 +392,6 @@ func (r *Restore) adapt(config object, err error) bool {
 
 // edits returns the changes that fit the archive's consumers and messages to the target.
 func (r *Restore) edits(a *archive, config object) edits {
-	if a.legacy {
-		return edits{}
-	}
 	changes := edits{consumer: func(consumer object) {
 		r.removeOwner(consumer)
 		if config["num_replicas"] != a.Config["num_replicas"] {
@@ -449,5 +493,6 @@ func (r *Restore) finish(ctx context.Context, archived object) error {
 	delete(metadata, restoringKey)
 	current.Config["metadata"] = metadata
 	current.Config["max_msg_size"] = cmp.Or(archived.number("max_msg_size"), unlimited)
+	current.Config["max_consumers"] = cmp.Or(archived.number("max_consumers"), unlimited)
 	return r.Client.call(ctx, "STREAM.UPDATE."+r.Target.As, current.Config, nil)
 }

@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"hash"
 	"io"
 	"os"
@@ -16,6 +15,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/nats-io/jsm.go/api"
 	"github.com/nats-io/jsm.go/backup"
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
@@ -25,15 +25,30 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
-// A server needs memory for each subject in each of its blocks, so a long stream is verified in parts. A message counts
-// with the length of its subject and messageCost, which makes a part about 100,000 messages.
+// A stream is verified in parts, which bounds the memory and the disk space of the server. A part has about 100,000
+// messages, 48 MiB or 400,000 gaps.
 const (
-	partCost    = 12 << 20
+	partCost = 12 << 20
+	// A server needs memory for each subject in each of its blocks, so a message also costs the length of its subject.
 	messageCost = 100
+	// bytesPerCost is the number of a message's bytes that cost 1.
+	bytesPerCost = 4
+	// gapCost applies to each deleted sequence, because the server lists those in its reply.
+	gapCost = 32
+	// partConsumers is the number of consumers in a part.
+	partConsumers = 250
+	// partScratch is the disk space for a part, in bytes. Its last message can exceed the cost.
+	partScratch = 64 << 20
 )
 
 // Verify restores a stream into a throwaway server, reads it back, and compares it with the archive.
 func Verify(ctx context.Context, repo *repository.Repository, item repository.Item) error {
+	space, err := repo.Reserve(ctx, max(legacyScratch(item), min(item.Bytes, partScratch)))
+	if err != nil {
+		return err
+	}
+	defer space.Release()
+
 	a, err := fetch(ctx, repo, item)
 	if err != nil {
 		return err
@@ -41,84 +56,134 @@ func Verify(ctx context.Context, repo *repository.Repository, item repository.It
 	defer a.close()
 	if a.legacy { // only a server can read it, and it checks each message's checksum
 		return withLegacy(ctx, repo.ScratchDir(), a, func(c *Client) error {
-			_, err := c.receive(ctx, scope{stream: item.Name}, newContents().add)
-			return err
+			return c.receive(ctx, scope{stream: item.Name}, &description{}, newContents().add)
 		})
 	}
 	return a.verify(ctx, repo.ScratchDir(), partCost)
 }
 
-func (a *archive) verify(ctx context.Context, scratch string, partCost int) error {
+func (a *archive) verify(ctx context.Context, scratch string, partCost uint64) error {
+	var parts *splitter
 	var restored *contents
-	readBack := func(c *Client) error {
-		_, err := c.receive(ctx, scope{stream: a.Config.text("name")}, restored.add)
-		return err
-	}
-
-	restoreParts := func() error {
-		restored = newContents()
-		parts := newSplitter(a.open(), partCost)
-		for !parts.isDone {
-			if err := inThrowaway(ctx, scratch, a, parts.writeNext, readBack); err != nil {
-				return err
-			}
+	restorePart := func(c *Client) error {
+		if err := c.transfer(ctx, a.throwawayRequest(), parts.writeNext); err != nil {
+			return err
 		}
-		return nil
+		return c.receive(ctx, scope{stream: a.Config.text("name")}, &description{}, restored.add)
 	}
 
-	if err := retryThrowaway(ctx, scratch, restoreParts); err != nil {
+	var readErr error
+	err := a.retryThrowaway(ctx, scratch, func() (err error) {
+		readErr = a.read(ctx, func(from io.Reader) error {
+			parts = newSplitter(from, partCost)
+			restored = newContents()
+			for err == nil && !parts.isDone {
+				err = inThrowaway(scratch, restorePart)
+			}
+			return nil
+		})
+		if readErr != nil { // the download has had its own retries, and the server is not the cause
+			return nil
+		}
+		return err
+	})
+	if err := cmp.Or(readErr, err); err != nil {
 		return err
 	}
-	archived := newContents()
-	err := archived.add(a.open())
-	if err == nil && !archived.equals(restored) {
-		err = fmt.Errorf("the restored stream differs from its archive: %d of %d messages and %d of %d consumers",
+
+	if archived := parts.written; !archived.equals(restored) {
+		return failure.New(task.Corrupt,
+			"the restored stream differs from its archive: %d of %d messages and %d of %d consumers",
 			restored.messages, archived.messages, len(restored.consumers), len(archived.consumers))
 	}
-	return failure.Wrap(task.Corrupt, err)
+	return nil
 }
 
-// A splitter divides an archive into archives with consecutive messages. The first has the consumers.
+// A splitter divides an archive into archives with consecutive consumers and messages.
 type splitter struct {
 	decoder  *backup.Decoder
-	partCost int
-	// state begins each part after the first.
-	state  *backup.State
-	isDone bool
+	partCost uint64
+	// head is the archive's first entry, with the number of consumers that are left.
+	head *backup.State
+	// next is the entry that is yet to be written.
+	next    backup.Item
+	written *contents
+	isDone  bool
 }
 
-func newSplitter(from io.Reader, partCost int) *splitter {
-	return &splitter{decoder: backup.NewDecoder(from), partCost: partCost}
+func newSplitter(from io.Reader, partCost uint64) *splitter {
+	return &splitter{decoder: backup.NewDecoder(from), partCost: partCost, written: newContents()}
 }
 
-func (s *splitter) writeNext(to io.Writer) (err error) {
-	encoder := backup.NewEncoder(to)
-	changes := edits{consumer: inheritReplicas}
-	if s.state != nil {
-		s.state.State.Consumers = 0
-		err = changes.write(encoder, s.state)
+// writeNext is the producer of the next part.
+func (s *splitter) writeNext(_ context.Context, to entryWriter) error {
+	if err := s.writeHead(to); err != nil {
+		return err
 	}
 
-	for cost := 0; err == nil && cost < s.partCost && !s.isDone; {
-		var entry backup.Item
-		entry, err = s.decoder.Next()
-		switch entry := entry.(type) {
-		case *backup.State:
-			s.state = entry
-		case *backup.Message:
-			cost += len(entry.Subject) + messageCost
-		case backup.End:
-			s.isDone = true
+	var cost, previous uint64
+	for {
+		message, isMessage := s.next.(*backup.Message)
+		if !isMessage {
+			_, s.isDone = s.next.(backup.End)
+			return nil
+		}
+		if previous > 0 {
+			cost += gapCost * min(message.Seq-previous-1, s.partCost)
+		}
+		if cost >= s.partCost {
+			return nil
 		}
 
-		writeErr := changes.write(encoder, entry)
-		err = cmp.Or(err, writeErr)
+		previous = message.Seq
+		cost += messageCost + uint64(len(message.Subject)) + uint64(message.HdrSize+message.PayloadSize)/bytesPerCost
+		if err := s.advance(to); err != nil {
+			return err
+		}
+	}
+}
+
+// writeHead writes a part's state and consumers.
+func (s *splitter) writeHead(to entryWriter) error {
+	if s.head == nil {
+		first, err := s.decoder.Next()
+		if err != nil {
+			return err
+		}
+		s.head, _ = first.(*backup.State) // the decoder accepts nothing else
+		s.next, err = s.decoder.Next()
+		if err != nil {
+			return err
+		}
+	}
+
+	// The state is that of an empty stream. Otherwise the server would fill each part with gaps up to the last sequence.
+	whole := &s.head.State
+	state := api.StreamState{
+		FirstSeq: whole.FirstSeq, LastSeq: max(whole.FirstSeq, 1) - 1, Consumers: min(whole.Consumers, partConsumers),
+	}
+	whole.Consumers -= state.Consumers
+	if err := to.WriteState(s.head.Ts, state); err != nil {
+		return err
+	}
+	for range state.Consumers {
+		if err := s.advance(to); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// advance writes the next entry, and decodes the one after it.
+func (s *splitter) advance(to entryWriter) error {
+	err := s.written.addEntry(s.next)
+	if err == nil {
+		err = edits{consumer: inheritReplicas}.write(to, s.next)
 	}
 	if err == nil {
-		err = encoder.WriteEnd()
+		s.next, err = s.decoder.Next()
 	}
-	closeErr := encoder.Close()
-	return cmp.Or(err, closeErr)
+	return err
 }
 
 // contents summarizes archives, without the messages and consumers that expire by themselves.
@@ -126,6 +191,7 @@ type contents struct {
 	messages  int64
 	hash      hash.Hash
 	consumers []string
+	record    bytes.Buffer
 }
 
 func newContents() *contents { return &contents{hash: sha256.New()} }
@@ -136,48 +202,80 @@ func (found *contents) equals(other *contents) bool {
 	return bytes.Equal(found.hash.Sum(nil), other.hash.Sum(nil)) && slices.Equal(found.consumers, other.consumers)
 }
 
-func (found *contents) add(from io.Reader) error {
-	var record bytes.Buffer
-	return walk(from, func(entry backup.Item) error {
-		switch entry := entry.(type) {
-		case *backup.Consumer:
-			var consumer object
-			err := json.Unmarshal(entry.Data, &consumer)
-			config := consumer.child("config")
-			if config.text("durable_name") != "" && config.number("inactive_threshold") == 0 {
-				found.consumers = append(found.consumers, entry.Name)
-			}
-			return err
-		case *backup.Message:
-			record.Reset()
-			if _, err := record.ReadFrom(entry.Body); err != nil {
-				return err
-			}
-			if bytes.Contains(record.Bytes()[:entry.HdrSize], []byte("\r\nNats-TTL:")) {
-				return nil
-			}
-			found.messages++
-			record.WriteString(entry.Subject)
-			for _, number := range []uint64{entry.Seq, uint64(entry.Ts), uint64(entry.HdrSize), uint64(entry.PayloadSize)} {
-				record.Write(binary.BigEndian.AppendUint64(record.AvailableBuffer(), number))
-			}
-			found.hash.Write(record.Bytes())
+func (found *contents) add(from io.Reader) error { return walk(from, found.addEntry) }
+
+// addEntry leaves the entry readable until its next call.
+func (found *contents) addEntry(entry backup.Item) error {
+	switch entry := entry.(type) {
+	case *backup.Consumer:
+		var consumer object
+		err := json.Unmarshal(entry.Data, &consumer)
+		config := consumer.child("config")
+		if config.text("durable_name") != "" && config.number("inactive_threshold") == 0 {
+			found.consumers = append(found.consumers, entry.Name)
 		}
-		return nil
-	})
+		return err
+	case *backup.Message:
+		record := &found.record
+		record.Reset()
+		if _, err := record.ReadFrom(entry.Body); err != nil {
+			return err
+		}
+		entry.Body = bytes.NewReader(record.Bytes())
+		if bytes.Contains(record.Bytes()[:entry.HdrSize], []byte("\r\nNats-TTL:")) {
+			return nil
+		}
+		found.messages++
+		record.WriteString(entry.Subject)
+		for _, number := range []uint64{entry.Seq, uint64(entry.Ts), uint64(entry.HdrSize), uint64(entry.PayloadSize)} {
+			record.Write(binary.BigEndian.AppendUint64(record.AvailableBuffer(), number))
+		}
+		found.hash.Write(record.Bytes())
+	}
+	return nil
 }
 
-// largeThrowaways limits the servers with more than smallStream bytes, whose buffers occupy most of the agent's memory.
+// largeThrowaways limits the servers for streams that are not small, which occupy most of the agent's memory.
 var largeThrowaways = make(chan struct{}, 1)
 
-const smallStream = 4 << 20
+// The bytes and the consumers of a small stream.
+const (
+	smallStream  = 4 << 20
+	fewConsumers = 100
+)
 
-// inThrowaway restores what write produces from an archive into a server in this process, which has no listener, and
-// calls use. The stream has no limits, sources or replicas there, so that it neither loses nor gains messages.
-func inThrowaway(
-	ctx context.Context, scratch string, a *archive, write func(io.Writer) error, use func(*Client) error,
-) error {
-	if a.State.Bytes > smallStream {
+// inThrowaway calls use with a server in this process, which has no listener.
+func inThrowaway(scratch string, use func(*Client) error) error {
+	c, stop, err := startThrowaway(scratch)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	return use(c)
+}
+
+// throwawayRequest has no limits, sources or replicas, so that the stream neither loses nor gains messages.
+func (a *archive) throwawayRequest() description {
+	return description{State: a.State, Config: object{
+		"name": a.Config.text("name"), "subjects": []string{"holdfast.throwaway"}, "storage": "file",
+		"retention": "limits", "compression": cmp.Or(a.Config.text("compression"), "none"),
+	}}
+}
+
+// withLegacy calls use with a throwaway server that has all of a legacy archive.
+func withLegacy(ctx context.Context, scratch string, a *archive, use func(*Client) error) error {
+	restoreAndUse := func(c *Client) error {
+		if err := c.transferLegacy(ctx, a.throwawayRequest(), a, inheritReplicas); err != nil {
+			return err
+		}
+		return use(c)
+	}
+	return a.retryThrowaway(ctx, scratch, func() error { return inThrowaway(scratch, restoreAndUse) })
+}
+
+// retryThrowaway retries an attempt. Only a server's refusal makes the archive task.Corrupt, not a failure to run.
+func (a *archive) retryThrowaway(ctx context.Context, scratch string, attempt func() error) error {
+	if a.State.Bytes > smallStream || a.State.Consumers > fewConsumers || a.State.NumDeleted > fewDetails {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -186,30 +284,6 @@ func inThrowaway(
 		}
 	}
 
-	c, stop, err := startThrowaway(scratch)
-	if err != nil {
-		return err
-	}
-	defer stop()
-
-	config := object{
-		"name": a.Config.text("name"), "subjects": []string{"holdfast.throwaway"}, "storage": "file",
-		"retention": "limits", "compression": cmp.Or(a.Config.text("compression"), "none"),
-	}
-	if err := c.transfer(ctx, description{Config: config, State: a.State}, write); err != nil {
-		return err
-	}
-	return use(c)
-}
-
-// withLegacy calls use with a throwaway server that has all of a legacy archive.
-func withLegacy(ctx context.Context, scratch string, a *archive, use func(*Client) error) error {
-	write := func(to io.Writer) error { return a.rewriteLegacy(to, inheritReplicas) }
-	return retryThrowaway(ctx, scratch, func() error { return inThrowaway(ctx, scratch, a, write, use) })
-}
-
-// retryThrowaway retries an attempt. Only a server's refusal makes the archive task.Corrupt, not a failure to run.
-func retryThrowaway(ctx context.Context, scratch string, attempt func() error) error {
 	err := failure.Retry(ctx, attempt)
 	if err == nil {
 		return nil

@@ -2,44 +2,79 @@ package streams
 
 import (
 	"bytes"
-	"cmp"
+	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/nats-io/jsm.go/api"
 	"github.com/nats-io/jsm.go/backup"
 	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/repository"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
-func TestLongStreamIsVerifiedInParts(t *testing.T) {
-	const consumer = `{"config":{"durable_name":"c","name":"c","ack_policy":"explicit","num_replicas":3},"state":{}}`
-	const twoMessages = 2 * (len("a") + messageCost)
-	g := gomega.NewWithT(t)
-	sequences := []uint64{5, 6, 9, 200_000, 200_001, 400_000}
-	file, err := os.Create(filepath.Join(t.TempDir(), "archive"))
-	g.Expect(err).NotTo(gomega.HaveOccurred())
-	a := &archive{file: file}
-	defer a.close()
-	a.Config = object{"name": "LONG"}
-	a.State = api.StreamState{Msgs: 6, FirstSeq: 5, LastSeq: 400_009, Consumers: 1}
+// newArchive returns an archive of the stream LONG, whose messages all have the same size.
+func newArchive(t *testing.T, consumers, size int, sequences ...uint64) *archive {
+	t.Helper()
+	const consumer = `{"config":{"durable_name":"%d","ack_policy":"explicit","num_replicas":3},"state":{}}`
+	file := must.Get(os.Create(filepath.Join(t.TempDir(), "archive")))
+	a := &archive{file: &repository.ScratchFile{File: file}}
+	t.Cleanup(a.close)
+	a.Config = object{"name": "LONG", "storage": "file"}
+	a.State = api.StreamState{
+		Msgs: uint64(len(sequences)), FirstSeq: sequences[0], LastSeq: slices.Max(sequences) + 9, Consumers: consumers,
+	}
+	a.State.NumDeleted = int(a.State.LastSeq - a.State.FirstSeq + 1 - a.State.Msgs)
+
 	encoder := backup.NewEncoder(file)
-	g.Expect(cmp.Or(encoder.WriteState(1, a.State), encoder.WriteConsumer("c", 1, []byte(consumer)))).To(gomega.Succeed())
+	must.Do(encoder.WriteState(1, a.State))
+	for i := range consumers {
+		must.Do(encoder.WriteConsumer(strconv.Itoa(i), 1, fmt.Appendf(nil, consumer, i)))
+	}
 	for _, sequence := range sequences {
-		message := backup.Message{Subject: "a", Seq: sequence, Ts: 1, PayloadSize: 4, Body: strings.NewReader("data")}
-		g.Expect(encoder.WriteMessage(&message)).To(gomega.Succeed())
+		body := bytes.NewReader(make([]byte, size))
+		message := backup.Message{Subject: "a", Seq: sequence, Ts: 1, PayloadSize: body.Size(), Body: body}
+		must.Do(encoder.WriteMessage(&message))
 	}
-	g.Expect(cmp.Or(encoder.WriteEnd(), encoder.Close())).To(gomega.Succeed())
+	must.Do(encoder.WriteEnd())
+	must.Do(encoder.Close())
+	return a
+}
 
-	var sizes [][2]int
-	for parts := newSplitter(a.open(), twoMessages); !parts.isDone; {
-		var part bytes.Buffer
-		found := newContents()
-		g.Expect(cmp.Or(parts.writeNext(&part), found.add(&part))).To(gomega.Succeed())
-		sizes = append(sizes, [2]int{int(found.messages), len(found.consumers)})
+func TestLongStreamIsVerifiedInParts(t *testing.T) {
+	const threeMessages = 3 * messageCost
+	type part struct{ messages, consumers, gaps int }
+	for name, c := range map[string]struct {
+		archive *archive
+		want    []part
+	}{
+		"many messages": {
+			archive: newArchive(t, 1, 4, 5, 6, 8, 9),
+			want:    []part{{messages: 3, consumers: 1, gaps: 1}, {messages: 1}},
+		},
+		"large messages": {archive: newArchive(t, 0, 2000, 1, 2), want: []part{{messages: 1}, {messages: 1}}},
+		"long gap":       {archive: newArchive(t, 0, 4, 1, 1e9, 1e9+1), want: []part{{messages: 1}, {messages: 2}}},
+		"many consumers": {
+			archive: newArchive(t, partConsumers+1, 4, 1),
+			want:    []part{{consumers: partConsumers}, {messages: 1, consumers: 1}},
+		},
+	} {
+		g := gomega.NewWithT(t)
+		var got []part
+		for parts := newSplitter(c.archive.open(), threeMessages); !parts.isDone; {
+			must.Do(inThrowaway(t.TempDir(), func(client *Client) error {
+				must.Do(client.transfer(t.Context(), c.archive.throwawayRequest(), parts.writeNext))
+				state := must.Get(client.describe(t.Context(), "LONG")).State
+				got = append(got, part{messages: int(state.Msgs), consumers: state.Consumers, gaps: state.NumDeleted})
+				return nil
+			}))
+		}
+
+		g.Expect(got).To(gomega.Equal(c.want), name)
+		g.Expect(c.archive.verify(t.Context(), t.TempDir(), threeMessages)).To(gomega.Succeed(), name)
 	}
-
-	g.Expect(sizes).To(gomega.Equal([][2]int{{2, 1}, {2, 0}, {2, 0}, {0, 0}}))
-	g.Expect(a.verify(t.Context(), t.TempDir(), twoMessages)).To(gomega.Succeed())
 }

@@ -25,7 +25,7 @@ type Progress struct {
 	Done  int   `json:"done"`
 	Total int   `json:"total"`
 	Bytes int64 `json:"bytes"`
-	// Activity rises during any work, also that which Bytes counts only at its end or never, such as a listing.
+	// Activity rises during any work, also that which Bytes does not count, such as a listing.
 	Activity int64 `json:"activity,omitempty"`
 }
 
@@ -138,7 +138,7 @@ const (
 	OwnedByOtherCluster Reason = "OwnedByOtherCluster"
 	// NotRestored means that an item is empty, although an earlier schedule object has backed up data of it.
 	NotRestored Reason = "NotRestored"
-	// NoRoom means that a Copy would exceed a quota or the free space.
+	// NoRoom means that a Copy would exceed a quota or the free space, or that the scratch volume is too small.
 	NoRoom Reason = "NoRoom"
 	// Interrupted means that the agent was stopped, or ended without a Result. The controller tries again.
 	Interrupted Reason = "Interrupted"

@@ -65,6 +65,10 @@ type Task struct {
 	Workers int `json:"workers,omitempty"`
 	// ScratchDir is an empty, writable directory on disk. The rest of the file system is read-only.
 	ScratchDir string `json:"scratchDir,omitempty"`
+	// ScratchLimit, if set, is the number of bytes in ScratchDir above which the kubelet evicts the Pod.
+	ScratchLimit int64 `json:"scratchLimit,omitempty"`
+	// ScratchOnNode is true if ScratchDir shares the Node's disk with other Pods.
+	ScratchOnNode bool `json:"scratchOnNode,omitempty"`
 	// Expires, if set, is when the task can no longer start. A restore of the namespace can bring back an old Job.
 	Expires time.Time `json:"expires,omitzero"`
 

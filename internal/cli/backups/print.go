@@ -234,6 +234,9 @@ func (l *ProgressLog) Print(p *view.Printer, status *v1alpha1.OperationStatus, n
 	step := Step(status)
 	message := ready.Message
 	waiting := ready.Reason == v1alpha1.ReasonSourceNotReady || ready.Reason == v1alpha1.ReasonDestinationNotReady
+	if ready.Reason == v1alpha1.ReasonJobRunning { // the remedies apply only once the Job has stopped advancing
+		message = wait.Message(status.Waits)
+	}
 	if status.Phase == "" {
 		message = "The backup controller has not responded. Check that it runs and watches this namespace."
 	}
