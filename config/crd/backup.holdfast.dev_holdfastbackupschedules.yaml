@@ -302,6 +302,32 @@ spec:
                     maximum: 2147483647
                     minimum: 1
                     type: integer
+                  scratchVolume:
+                    description: |-
+                      scratchVolume gives each Job a PVC for its temporary files, which is deleted with the Job's Pod. Defaults to an
+                      emptyDir on the Node's disk. A restore needs room there for the stream that it replaces.
+                    properties:
+                      size:
+                        description: size is the size of the PVC in bytes, as a number
+                          with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or
+                          Pi).
+                        maxLength: 20
+                        minLength: 1
+                        pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: must be a positive size
+                          rule: '!(type(self) in [int]) || self > 0'
+                      storageClassName:
+                        description: storageClassName is the StorageClass of the PVC.
+                          Defaults to the default StorageClass.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - size
+                    type: object
                   serviceAccountName:
                     description: |-
                       serviceAccountName names a ServiceAccount in this namespace, for its cloud credentials. It must have the

@@ -93,6 +93,17 @@ var goals = map[string]float64{
 	"BackupStream backup-MiB":                256,
 	"BackupStream verify-MiB":                256,
 	"BackupStream restore-MiB":               256,
+	"BackupBusyKeys time/stock":              2,
+	"BackupBusyKeys put/stock":               3,
+	"BackupBusyKeys backup-MiB":              256,
+	"BackupBusyKeys verify-MiB":              256,
+	"BackupBusyKeys restore-MiB":             256,
+	"BackupGaps backup-MiB":                  256,
+	"BackupGaps verify-MiB":                  256,
+	"BackupGaps restore-MiB":                 256,
+	"BackupConsumers backup-MiB":             256,
+	"BackupConsumers verify-MiB":             256,
+	"BackupConsumers restore-MiB":            256,
 	"BackupBucket/small time/stock":          1.25,
 	"BackupBucket/small backup-MiB":          256,
 	"BackupBucket/small verify-MiB":          256,
@@ -153,7 +164,7 @@ func benchCommand(ctx context.Context, r *repo, args []string) error {
 }
 
 // benchServers returns the servers for the benchmarks that match pattern. Only ImageChange needs an older Garage, and
-// only two benchmarks need the stock backup tools. Both take several minutes to compile.
+// only three benchmarks need the stock backup tools. Both take several minutes to compile.
 func benchServers(pattern string) servers {
 	s := sourceServers(true, "")
 	top, _, _ := strings.Cut(pattern, "/")
@@ -164,7 +175,7 @@ func benchServers(pattern string) servers {
 	if !selects("ImageChange") {
 		s.garage = s.garage[len(s.garage)-1:]
 	}
-	s.rclone = selects("BackupStream") || selects("BackupBucket")
+	s.rclone = selects("BackupStream") || selects("BackupBucket") || selects("BackupBusyKeys")
 	s.natsTools = s.rclone
 	return s
 }

@@ -57,6 +57,8 @@ type capture struct {
 	// entry and base describe the previous copy, if any.
 	entry *repository.Copy
 	base  repository.Item
+	// prefersSpool is true once the destination has failed during a snapshot, or was too slow for the server.
+	prefersSpool bool
 
 	// The other fields belong to the current attempt.
 	scope   scope
@@ -100,16 +102,38 @@ func (s *capture) path(file string) string { return s.blank.Path(s.draft.Run, fi
 
 // attempt inherits or stores the archive.
 func (s *capture) attempt(ctx context.Context) error {
-	if !s.client.readsArchives() {
-		return s.storeSpooled(ctx)
+	if s.client.readsArchives() {
+		isInherited, err := s.inherit(ctx)
+		if err == nil && !isInherited {
+			err = s.store(ctx)
+		}
+		if !errors.Is(err, errLegacy) {
+			return err
+		}
 	}
-	isInherited, err := s.inherit(ctx)
-	if err == nil && !isInherited {
-		err = s.storeDirectly(ctx)
+
+	size := int64(s.before.State.Bytes)
+	if replacesMessages(s.before.Config) {
+		size *= legacyCopies
 	}
-	if errors.Is(err, errLegacy) {
-		return s.storeSpooled(ctx)
+	return s.storeSpooled(ctx, size)
+}
+
+// store uses a local file only if the destination has needed one, and the scratch volume has room for it.
+func (s *capture) store(ctx context.Context) error {
+	if s.prefersSpool {
+		err := s.storeSpooled(ctx, int64(s.before.State.Bytes))
+		if failure.Reason(err) != task.NoRoom {
+			return err
+		}
 	}
+
+	err := s.storeDirectly(ctx)
+	if strings.Contains(fmt.Sprint(err), "No Flow Response") {
+		err = failure.New(task.DestinationFailed, "the upload was too slow for the server. "+
+			"Set spec.job.scratchVolume with room for the stream, or lower spec.job.workers: %w", err)
+	}
+	s.prefersSpool = failure.Reason(err) == task.DestinationFailed
 	return err
 }
 
@@ -157,12 +181,8 @@ func (s *capture) write(ctx context.Context, to io.Writer) error {
 	return s.assess(ctx)
 }
 
-// storeSpooled takes a snapshot in any format. A legacy one can be completed only from a local file.
-func (s *capture) storeSpooled(ctx context.Context) error {
-	size := int64(s.before.State.Bytes)
-	if replacesMessages(s.before.Config) {
-		size *= legacyCopies
-	}
+// storeSpooled takes a snapshot in any format into size bytes of scratch space. It then completes a legacy one.
+func (s *capture) storeSpooled(ctx context.Context, size int64) error {
 	space, err := s.draft.Reserve(ctx, size)
 	if err != nil {
 		return err

@@ -3,7 +3,7 @@
 // jsm.go reads and writes the archives. The transfers are implemented here, because jsm.go's own buffer a snapshot
 // without limit, drop configuration fields that they do not know, and refuse memory streams and new names. The server
 // ends a transfer after five seconds of silence, so both directions keep it alive while the destination is slow.
-// Only the archives of servers before 2.15, and the stream that a restore replaces, pass through a local file.
+// A local file is used for servers before 2.15, for the stream that a restore replaces, and after a failed upload.
 package streams
 
 import (

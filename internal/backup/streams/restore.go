@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"net/http"
 	"strings"
 
 	"github.com/nats-io/jsm.go/backup"
@@ -109,6 +110,13 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 		return nil, nil
 	}
 
+	// The predictions for other streams assume that this one can be restored.
+	space, err := r.reserve(ctx, current)
+	if err != nil {
+		return nil, err
+	}
+	space.Release()
+
 	conflicts, err := r.predict(ctx)
 	target := task.Item{Kind: task.Stream, Source: r.Item.Source, Name: r.Target.As}
 	if r.Item.Lacks > 0 {
@@ -173,7 +181,7 @@ func (r *Restore) reserve(ctx context.Context, current *description) (*repositor
 	}
 	space, err := r.Repository.Reserve(ctx, legacyScratch(r.Item)+int64(current.State.Bytes))
 	if err != nil {
-		return nil, fmt.Errorf("to put %s back if its restore fails, %w, or delete the stream first", r.Target.As, err)
+		return nil, fmt.Errorf("to put %s back if its restore fails, %w, or restore under another name", r.Target.As, err)
 	}
 	return space, nil
 }
@@ -334,8 +342,10 @@ func (r *Restore) replace(ctx context.Context, a *archive, config object) (err e
 			return nil
 		}
 		if strings.Contains(err.Error(), "maximum consumers limit") {
-			return fmt.Errorf("%w. Raise the account's limit or the server's default_max_consumers to %d", err,
+			advice := fmt.Sprintf("%v. Raise the account's limit or the server's default_max_consumers to %d", err,
 				a.State.Consumers)
+			// The server's own status would make failure.Retry send the archive again.
+			return failure.Wrap(task.SourceFailed, &apiError{Status: http.StatusBadRequest, Description: advice})
 		}
 		if adapted := r.adapt(config, err); !adapted {
 			return err

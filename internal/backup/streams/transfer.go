@@ -14,11 +14,7 @@ import (
 	"github.com/nats-io/jsm.go/api"
 	"github.com/nats-io/jsm.go/backup"
 	natsarchive "github.com/nats-io/nats-server/v2/server/archive"
-	"github.com/nats-io/nats.go"
 	"golang.org/x/sync/errgroup"
-
-	"github.com/holdfast-dev/holdfast/internal/backup/failure"
-	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
 const (
@@ -138,33 +134,9 @@ func (c *Client) sendChunks(ctx context.Context, subject string, data []byte) er
 }
 
 // endTransfer returns the result of a restore.
-//
-// After a success, the server's reply lists every deleted sequence. If that exceeds max_pending, by default at about
-// seven million, the server closes the connection instead. The stream itself then shows whether it is complete.
 func (c *Client) endTransfer(ctx context.Context, subject string, request description) error {
-	disconnected := c.conn.StatusChanged(nats.RECONNECTING)
-	defer c.conn.RemoveStatusListener(disconnected)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-
-	replied := make(chan error, 1)
 	unpacking := time.Duration(request.State.Bytes/unpackBytesPerSecond) * time.Second // an older server begins only now
-	go func() { replied <- c.request(ctx, subject, nil, nil, requestTimeout+unpacking) }()
-	select {
-	case err := <-replied:
-		return err
-	case <-disconnected:
-	}
-
-	current, err := c.describe(ctx, request.Config.text("name"))
-	if err != nil {
-		return err
-	}
-	hasLastSequence := current != nil && !current.isLeaderless() && current.State.LastSeq >= request.State.LastSeq
-	if !hasLastSequence || request.State.NumDeleted == 0 {
-		return failure.New(task.SourceFailed, "the connection was lost before the server confirmed the restore")
-	}
-	return nil
+	return c.request(ctx, subject, nil, nil, requestTimeout+unpacking)
 }
 
 // encodeBatches sends the archive of a producer to a channel.

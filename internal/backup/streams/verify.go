@@ -15,7 +15,6 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/nats-io/jsm.go/api"
 	"github.com/nats-io/jsm.go/backup"
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
@@ -26,15 +25,13 @@ import (
 )
 
 // A stream is verified in parts, which bounds the memory and the disk space of the server. A part has about 100,000
-// messages, 48 MiB or 400,000 gaps.
+// messages or 48 MiB.
 const (
 	partCost = 12 << 20
 	// A server needs memory for each subject in each of its blocks, so a message also costs the length of its subject.
 	messageCost = 100
 	// bytesPerCost is the number of a message's bytes that cost 1.
 	bytesPerCost = 4
-	// gapCost applies to each deleted sequence, because the server lists those in its reply.
-	gapCost = 32
 	// partConsumers is the number of consumers in a part.
 	partConsumers = 250
 	// partScratch is the disk space for a part, in bytes. Its last message can exceed the cost.
@@ -121,21 +118,17 @@ func (s *splitter) writeNext(_ context.Context, to entryWriter) error {
 		return err
 	}
 
-	var cost, previous uint64
+	var cost uint64
 	for {
 		message, isMessage := s.next.(*backup.Message)
 		if !isMessage {
 			_, s.isDone = s.next.(backup.End)
 			return nil
 		}
-		if previous > 0 {
-			cost += gapCost * min(message.Seq-previous-1, s.partCost)
-		}
 		if cost >= s.partCost {
 			return nil
 		}
 
-		previous = message.Seq
 		cost += messageCost + uint64(len(message.Subject)) + uint64(message.HdrSize+message.PayloadSize)/bytesPerCost
 		if err := s.advance(to); err != nil {
 			return err
@@ -157,12 +150,9 @@ func (s *splitter) writeHead(to entryWriter) error {
 		}
 	}
 
-	// The state is that of an empty stream. Otherwise the server would fill each part with gaps up to the last sequence.
-	whole := &s.head.State
-	state := api.StreamState{
-		FirstSeq: whole.FirstSeq, LastSeq: max(whole.FirstSeq, 1) - 1, Consumers: min(whole.Consumers, partConsumers),
-	}
-	whole.Consumers -= state.Consumers
+	state := s.head.State
+	state.Consumers = min(state.Consumers, partConsumers)
+	s.head.State.Consumers -= state.Consumers
 	if err := to.WriteState(s.head.Ts, state); err != nil {
 		return err
 	}
@@ -275,7 +265,7 @@ func withLegacy(ctx context.Context, scratch string, a *archive, use func(*Clien
 
 // retryThrowaway retries an attempt. Only a server's refusal makes the archive task.Corrupt, not a failure to run.
 func (a *archive) retryThrowaway(ctx context.Context, scratch string, attempt func() error) error {
-	if a.State.Bytes > smallStream || a.State.Consumers > fewConsumers || a.State.NumDeleted > fewDetails {
+	if a.State.Bytes > smallStream || a.State.Consumers > fewConsumers {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()

@@ -28,7 +28,6 @@ func newArchive(t *testing.T, consumers, size int, sequences ...uint64) *archive
 	a.State = api.StreamState{
 		Msgs: uint64(len(sequences)), FirstSeq: sequences[0], LastSeq: slices.Max(sequences) + 9, Consumers: consumers,
 	}
-	a.State.NumDeleted = int(a.State.LastSeq - a.State.FirstSeq + 1 - a.State.Msgs)
 
 	encoder := backup.NewEncoder(file)
 	must.Do(encoder.WriteState(1, a.State))
@@ -47,17 +46,17 @@ func newArchive(t *testing.T, consumers, size int, sequences ...uint64) *archive
 
 func TestLongStreamIsVerifiedInParts(t *testing.T) {
 	const threeMessages = 3 * messageCost
-	type part struct{ messages, consumers, gaps int }
+	type part struct{ messages, consumers int }
 	for name, c := range map[string]struct {
 		archive *archive
 		want    []part
 	}{
 		"many messages": {
-			archive: newArchive(t, 1, 4, 5, 6, 8, 9),
-			want:    []part{{messages: 3, consumers: 1, gaps: 1}, {messages: 1}},
+			archive: newArchive(t, 1, 4, 5, 6, 200_000, 400_000),
+			want:    []part{{messages: 3, consumers: 1}, {messages: 1}},
 		},
 		"large messages": {archive: newArchive(t, 0, 2000, 1, 2), want: []part{{messages: 1}, {messages: 1}}},
-		"long gap":       {archive: newArchive(t, 0, 4, 1, 1e9, 1e9+1), want: []part{{messages: 1}, {messages: 2}}},
+		"long gap":       {archive: newArchive(t, 0, 4, 1, 1e9, 1e9+1), want: []part{{messages: 3}}},
 		"many consumers": {
 			archive: newArchive(t, partConsumers+1, 4, 1),
 			want:    []part{{consumers: partConsumers}, {messages: 1, consumers: 1}},
@@ -66,12 +65,14 @@ func TestLongStreamIsVerifiedInParts(t *testing.T) {
 		g := gomega.NewWithT(t)
 		var got []part
 		for parts := newSplitter(c.archive.open(), threeMessages); !parts.isDone; {
-			must.Do(inThrowaway(t.TempDir(), func(client *Client) error {
-				must.Do(client.transfer(t.Context(), c.archive.throwawayRequest(), parts.writeNext))
-				state := must.Get(client.describe(t.Context(), "LONG")).State
-				got = append(got, part{messages: int(state.Msgs), consumers: state.Consumers, gaps: state.NumDeleted})
-				return nil
-			}))
+			var encoded bytes.Buffer
+			encoder := backup.NewEncoder(&encoded)
+			must.Do(parts.writeNext(t.Context(), encoder))
+			must.Do(encoder.WriteEnd())
+			must.Do(encoder.Close())
+			found := newContents()
+			must.Do(found.add(&encoded))
+			got = append(got, part{messages: int(found.messages), consumers: len(found.consumers)})
 		}
 
 		g.Expect(got).To(gomega.Equal(c.want), name)

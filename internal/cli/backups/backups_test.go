@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 )
@@ -142,6 +143,26 @@ func TestProgressLogExplainsAMissingSecretAtOnce(t *testing.T) {
 
 		if got := strings.Count(out.String(), "the cause") == 1; got != want {
 			t.Errorf("%s: got %q", reason, out.String())
+		}
+	}
+}
+
+func TestProgressLogGivesAdviceOnlyForAJobThatStandsStill(t *testing.T) {
+	const advice = "If it hangs, delete the Job"
+	for _, needsUser := range []bool{false, true} {
+		status := &v1alpha1.OperationStatus{
+			Phase:      v1alpha1.PhaseRunning,
+			Conditions: []metav1.Condition{{Type: v1alpha1.ConditionReady, Reason: v1alpha1.ReasonJobRunning, Message: advice}},
+			Waits:      common.Waits{{Cause: "It runs", NeedsUser: needsUser, Remedies: []common.Remedy{{Description: advice}}}},
+		}
+		var out strings.Builder
+		var log ProgressLog
+
+		log.Print(view.New(&out), status, time.Now())
+		log.Print(view.New(&out), status, time.Now().Add(explainAfter))
+
+		if got := strings.Contains(out.String(), advice); got != needsUser {
+			t.Errorf("needsUser %t: output = %q, want advice only if the wait needs the user", needsUser, out.String())
 		}
 	}
 }

@@ -487,20 +487,6 @@ func TestRefusedRestorePutsTheStreamBack(t *testing.T) {
 	expectEqual(t, "consumers", source.info("ORDERS").State.Consumers, 1)
 }
 
-func TestStreamAboveTheDefaultConsumerLimitIsVerified(t *testing.T) {
-	tier.FullOnly(t)
-	t.Parallel()
-
-	source := startNATS(t, "", 1)[0]
-	ctx := t.Context()
-	stream := must.Get(source.CreateStream(ctx, jetstream.StreamConfig{Name: "WIDE", MaxConsumers: 2000}))
-	for i := range 1001 {
-		must.Get(stream.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: fmt.Sprint(i), MemoryStorage: true}))
-	}
-
-	schedule{Destination: directory(t, ""), nats: source.asSource()}.expectVerifiedBackup(t, 1)
-}
-
 func TestCopyDoesNotFollowTheSourcesOfItsOriginal(t *testing.T) {
 	t.Parallel()
 	source := startNATS(t, "", 1)[0]

@@ -17,7 +17,7 @@ func (f *fixture) expectServiceAccount() {
 	const (
 		spec = `destination: {s3: {endpoint: "https://s3.invalid", bucket: b, proxy: "http://proxy.invalid:3128"}}, ` +
 			"path: a/b/c, garage: [{clusterRef: {name: demo}, buckets: {include: [photos]}}], job: {%s}"
-		own = "serviceAccountName: cloud, runAsUser: 7, runAsGroup: 8"
+		own = "serviceAccountName: cloud, runAsUser: 7, runAsGroup: 8, scratchVolume: {size: 1Ti, storageClassName: big}"
 	)
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "cloud"}}
 	f.Add(account)
@@ -53,5 +53,10 @@ func (f *fixture) expectServiceAccount() {
 	f.Expect(pod.Containers[0].Env).To(gomega.ContainElement(gomega.HaveField("Name", "AWS_EC2_METADATA_DISABLED")))
 	security := pod.SecurityContext
 	f.Expect([]int64{*security.RunAsUser, *security.RunAsGroup, *security.FSGroup}).To(gomega.Equal([]int64{7, 8, 8}))
+
+	scratch := pod.Volumes[1].Ephemeral.VolumeClaimTemplate.Spec
+	f.Expect(scratch.Resources.Requests.Storage().String()).To(gomega.Equal("1Ti"))
+	f.Expect(scratch.StorageClassName).To(gomega.HaveValue(gomega.Equal("big")))
+	f.Expect(work.ScratchOnNode).To(gomega.BeFalse())
 	f.delete(f.home, restore, "borrower")
 }
