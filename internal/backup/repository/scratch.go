@@ -104,7 +104,7 @@ func (r *Reservation) Grow(size int64) error {
 	r.room.mutex.Lock()
 	defer r.room.mutex.Unlock()
 	if size > r.room.capacity-r.room.reserved {
-		return failure.New(task.NoRoom, "the Job needs %s of scratch space, and may use %s. "+
+		return failure.New(task.NoRoom, "the Job needs at least %s of scratch space, and may use %s. "+
 			"Set or raise spec.job.scratchVolume.size", msgfmt.Size(r.room.reserved+size), msgfmt.Size(r.room.capacity))
 	}
 	r.room.reserved += size

@@ -9,25 +9,22 @@ import (
 const (
 	// userPoll is the interval while the auth controller issues a temporary user.
 	userPoll = time.Second
-	// maxNamedStreams is the number of streams whose subjects fit in the permissions of one NatsUser.
-	maxNamedStreams = 23
+	// maxSubjects is the number of subjects that fit in the permissions of one NatsUser.
+	maxSubjects = 256
 )
 
 // allowedSubjects returns the subjects to which a Job publishes. Without streams to restore, they change nothing.
 func allowedSubjects(domain string, restored []task.Target) (subjects []string) {
-	requests := []string{"STREAM.LIST", "STREAM.INFO.*"} // a restore checks origins and followers
+	requests := []string{"STREAM.LIST", "STREAM.INFO.*", "INFO"} // a restore checks origins, followers and limits
 	subjects = []string{"$JS.SNAPSHOT.ACK.>"}
 	if len(restored) == 0 {
 		requests = []string{
 			"STREAM.NAMES", "STREAM.INFO.*", "STREAM.SNAPSHOT.*", "STREAM.MSG.GET.*", "CONSUMER.NAMES.*", "CONSUMER.LIST.*",
 		}
 	}
-	if len(restored) > maxNamedStreams {
-		restored = []task.Target{{As: "*"}}
-	}
 
 	for _, stream := range restored {
-		for _, verb := range []string{"SNAPSHOT", "RESTORE", "DELETE", "UPDATE"} {
+		for _, verb := range []string{"SNAPSHOT", "MSG.GET", "RESTORE", "DELETE", "UPDATE"} {
 			requests = append(requests, "STREAM."+verb+"."+stream.As)
 		}
 		subjects = append(subjects, "$JS.SNAPSHOT.RESTORE."+stream.As+".>")
@@ -39,6 +36,9 @@ func allowedSubjects(domain string, restored []task.Target) (subjects []string) 
 		if domain != "" {
 			subjects = append(subjects, "$JS."+domain+".API."+request)
 		}
+	}
+	if len(subjects) > maxSubjects {
+		return allowedSubjects(domain, []task.Target{{As: "*"}})
 	}
 	return subjects
 }

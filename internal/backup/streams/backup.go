@@ -259,11 +259,35 @@ func drains(config object) bool { return config.text("retention") != "limits" }
 const (
 	// maxDetails is the longest list that is requested. It takes a third of the server's default max_pending.
 	maxDetails = 2_000_000
+	// requiredDetails is the longest list whose request must succeed. A longer one may exceed a lowered max_pending.
+	requiredDetails = 500_000
 	// fewDetails is the longest list that several workers request at a time.
 	fewDetails = 50_000
 )
 
 var manyDetails sync.Mutex
+
+// describeLoss describes a stream with its lost messages, unless it now has too many gaps for that.
+func (c *Client) describeLoss(ctx context.Context, stream string) (*description, error) {
+	var plain, detailed description
+	if err := c.call(ctx, "STREAM.INFO."+stream, nil, &plain); err != nil {
+		return nil, err
+	}
+
+	gaps := plain.State.NumDeleted
+	if gaps > fewDetails {
+		manyDetails.Lock()
+		defer manyDetails.Unlock()
+	}
+	if gaps <= maxDetails {
+		err := c.call(ctx, "STREAM.INFO."+stream, object{"deleted_details": true}, &detailed)
+		if err == nil || gaps <= requiredDetails {
+			return &detailed, err
+		}
+	}
+	slog.Warn("The stream has too many gaps to ask its leader for lost messages", "stream", stream, "gaps", gaps)
+	return &plain, nil
+}
 
 // maxLost is the number of lost sequences that a copy's record keeps.
 const maxLost = 100
@@ -272,24 +296,15 @@ const maxLost = 100
 func (c *Client) checkLoss(
 	ctx context.Context, a *archive, before *description, item *repository.Item, base repository.Item,
 ) error {
-	switch deleted := before.State.NumDeleted; {
-	case deleted > maxDetails:
-		slog.Warn("The stream has too many gaps to ask its leader for lost messages", "stream", item.Name, "gaps", deleted)
-	case deleted > fewDetails:
-		manyDetails.Lock()
-		defer manyDetails.Unlock()
-	}
-
-	var after description
-	request := object{"deleted_details": before.State.NumDeleted <= maxDetails}
-	if err := c.call(ctx, "STREAM.INFO."+item.Name, request, &after); err != nil {
+	after, err := c.describeLoss(ctx, item.Name)
+	if err != nil {
 		return err
 	}
 	if after.Cluster.text("leader") != before.Cluster.text("leader") {
 		return failure.New(task.SourceFailed, "the stream's leader changed during the snapshot")
 	}
 
-	a.recordLoss(&after, item, base)
+	a.recordLoss(after, item, base)
 	leader := after.Cluster.text("leader")
 	id := task.StreamID(item.Name, after.Created)
 	damaged := slices.Concat(c.damaged[id], c.damaged[task.Any])

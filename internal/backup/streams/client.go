@@ -53,6 +53,9 @@ type Client struct {
 	// A cluster keeps the name of a stream whose restore failed, and of one that it cannot load, but reports both as not
 	// found. begun has the streams that this client began to restore, and unloaded has the other such names that it met.
 	begun, unloaded sync.Map
+	// account caches the result of accountInfo.
+	account     *api.JetStreamAccountStats
+	accountOnce sync.Once
 }
 
 // Dial connects to an account.

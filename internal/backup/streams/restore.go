@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/nats-io/jsm.go/backup"
-	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/overwrite"
@@ -116,6 +115,9 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 		return nil, err
 	}
 	space.Release()
+	if err := r.checkConsumers(ctx, current); err != nil {
+		return nil, err
+	}
 
 	conflicts, err := r.predict(ctx)
 	target := task.Item{Kind: task.Stream, Source: r.Item.Source, Name: r.Target.As}
@@ -160,7 +162,7 @@ func (r *Restore) Apply(ctx context.Context) error {
 	}
 	defer a.close()
 
-	config := a.withRoomForConsumers(r.config(a.Config, current))
+	config := r.Client.withRoomForConsumers(ctx, a, r.config(a.Config, current))
 	found, err := r.examine(ctx, a)
 	if err != nil {
 		return err
@@ -186,32 +188,16 @@ func (r *Restore) reserve(ctx context.Context, current *description) (*repositor
 	return space, nil
 }
 
-// exceedsConsumerLimit reports whether a standalone server would refuse some of the consumers. The stream's limit may
-// have been lowered, or its server had a higher default. Older servers check no limit in a restore.
-func (a *archive) exceedsConsumerLimit() bool {
-	limit := a.Config.number("max_consumers")
-	if limit <= 0 {
-		limit = server.JSDefaultMaxConsumersPerStream
-	}
-	return !a.legacy && int64(a.State.Consumers) > limit
-}
-
-// withRoomForConsumers returns a configuration that admits all consumers. The account's limit still applies.
-func (a *archive) withRoomForConsumers(config object) object {
-	config = maps.Clone(config)
-	if a.exceedsConsumerLimit() {
-		config["max_consumers"] = a.State.Consumers
-	}
-	return config
-}
-
 // replaceOrPutBack holds a snapshot of the target meanwhile, because the server examines a restore only after the
 // target is gone. A target that cannot be read is still replaced: that may be the reason for the restore.
 func (r *Restore) replaceOrPutBack(ctx context.Context, a *archive, config object, current *description) error {
 	var previous *archive
 	var err error
 	if current != nil && !r.facts(current).Partial {
-		previous, err = r.Client.snapshot(ctx, r.Repository, scope{stream: r.Target.As})
+		previous, err = r.Client.snapshot(ctx, r.Repository, scope{stream: r.Target.As, addsReplaced: true})
+		if failure.Reason(err) == task.NoRoom || failure.IsFull(err) {
+			return failure.New(task.NoRoom, "taking the snapshot from which %s could be put back: %w", r.Target.As, err)
+		}
 		if err != nil {
 			slog.Warn("The existing stream cannot be put back if the restore fails", "stream", r.Target.As, "error", err)
 		} else {
@@ -239,13 +225,14 @@ func (r *Restore) putBack(ctx context.Context, previous *archive, cause error) e
 	if err == nil && !r.facts(current).MayPutBack() {
 		return cause
 	}
+	config := r.Client.withRoomForConsumers(ctx, previous, previous.Config)
 	err = failure.Retry(ctx, func() error {
 		if err := r.deleteTarget(ctx); err != nil {
 			return err
 		}
-		return r.Client.send(ctx, previous, previous.withRoomForConsumers(previous.Config), edits{})
+		return r.Client.send(ctx, previous, config, edits{})
 	})
-	if err == nil && previous.exceedsConsumerLimit() {
+	if err == nil && config["max_consumers"] != previous.Config["max_consumers"] {
 		err = failure.Retry(ctx, func() error {
 			return r.Client.call(ctx, "STREAM.UPDATE."+r.Target.As, previous.Config, nil)
 		})

@@ -311,6 +311,59 @@ func TestConsumersAboveTheLimitAreRestored(t *testing.T) {
 	}
 }
 
+func TestAccountLimitOnConsumersDoesNotCostTheTarget(t *testing.T) {
+	t.Parallel()
+	a := startNATS(t, "", 1)[0]
+	addConsumers(a.fill(jetstream.StreamConfig{Name: "WIDE"}, 1), 3)
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	expectSuccess(t, s.task(task.Backup, 1))
+	restore := s.restoreStreams(1, a, "WIDE")
+	restore.NATS[0].Streams[0].Overwrite = true
+
+	a.limitConsumers(t, 2)
+	expectFailure(t, restore, task.SourceFailed, "Raise the account's limit, which is 2")
+	expectEqual(t, "messages", len(a.messages("WIDE")), 1)
+
+	a.limitConsumers(t, 3)
+	expectSuccess(t, restore)
+}
+
+// limitConsumers restarts a single server with a limit for the account.
+func (a *account) limitConsumers(t *testing.T, limit int) {
+	t.Helper()
+	single := a.servers[0]
+	accounts, _ := single.Config["accounts"].(map[string]any)
+	own, _ := accounts[a.Username].(map[string]any)
+	own["jetstream"] = map[string]any{"max_consumers": limit}
+	reconnects := func() uint64 { return a.Conn().Stats().Reconnects }
+	before := reconnects()
+
+	must.Do(single.Stop())
+	must.Do(single.Write(single.Config))
+	must.Do(single.Start())
+	gomega.NewWithT(t).Eventually(reconnects, time.Minute, 20*time.Millisecond).Should(gomega.BeNumerically(">", before))
+}
+
+func TestBusyBucketIsPutBackWithEveryKey(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+
+	const keys = 200
+	a := startNATS(t, "", 1)[0]
+	kv := a.fillKeys(jetstream.KeyValueConfig{History: 1}, keys, 100_000)
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	expectSuccess(t, s.task(task.Backup, 1))
+	restore := s.restoreStreams(1, a.pausing(t, towardsClient, 256<<10, func() {
+		must.Get(kv.Put(t.Context(), strconv.Itoa(keys-1), nil))
+		must.Do(os.Remove(pathOf(s, 1, "streams/app/KV_busy/stream.arc.s2")))
+	}), "KV_busy")
+	restore.NATS[0].Streams[0].Overwrite = true
+
+	expectFailure(t, restore, task.Corrupt, "was put back")
+
+	expectEqual(t, "keys", a.info("KV_busy").State.NumSubjects, keys)
+}
+
 func addConsumers(stream jetstream.Stream, count int) {
 	for i := range count {
 		must.Get(stream.CreateConsumer(context.Background(), jetstream.ConsumerConfig{Durable: strconv.Itoa(i)}))
