@@ -11,6 +11,8 @@ const (
 	userPoll = time.Second
 	// maxSubjects is the number of subjects that fit in the permissions of one NatsUser.
 	maxSubjects = 256
+	// maxNamedStreams bounds the size of the user's JWT.
+	maxNamedStreams = 23
 )
 
 // allowedSubjects returns the subjects to which a Job publishes. Without streams to restore, they change nothing.
@@ -24,8 +26,11 @@ func allowedSubjects(domain string, restored []task.Target) (subjects []string) 
 	}
 
 	for _, stream := range restored {
-		for _, verb := range []string{"SNAPSHOT", "MSG.GET", "RESTORE", "DELETE", "UPDATE"} {
+		for _, verb := range []string{"SNAPSHOT", "RESTORE", "DELETE", "UPDATE"} {
 			requests = append(requests, "STREAM."+verb+"."+stream.As)
+		}
+		if stream.Overwrite { // to complete the snapshot from which it can be put back
+			requests = append(requests, "STREAM.MSG.GET."+stream.As)
 		}
 		subjects = append(subjects, "$JS.SNAPSHOT.RESTORE."+stream.As+".>")
 	}
@@ -37,8 +42,8 @@ func allowedSubjects(domain string, restored []task.Target) (subjects []string) 
 			subjects = append(subjects, "$JS."+domain+".API."+request)
 		}
 	}
-	if len(subjects) > maxSubjects {
-		return allowedSubjects(domain, []task.Target{{As: "*"}})
+	if len(restored) > maxNamedStreams || len(subjects) > maxSubjects {
+		return allowedSubjects(domain, []task.Target{{As: "*", Overwrite: true}})
 	}
 	return subjects
 }

@@ -194,7 +194,7 @@ func (r *Restore) replaceOrPutBack(ctx context.Context, a *archive, config objec
 	var previous *archive
 	var err error
 	if current != nil && !r.facts(current).Partial {
-		previous, err = r.Client.snapshot(ctx, r.Repository, scope{stream: r.Target.As, addsReplaced: true})
+		previous, err = r.Client.snapshot(ctx, r.Repository, scope{stream: r.Target.As, addsReplaced: r.Target.Overwrite})
 		if failure.Reason(err) == task.NoRoom || failure.IsFull(err) {
 			return failure.New(task.NoRoom, "taking the snapshot from which %s could be put back: %w", r.Target.As, err)
 		}
