@@ -2,7 +2,8 @@
 //
 // jsm.go reads and writes the archives. The transfers are implemented here, because jsm.go's own buffer a snapshot
 // without limit, drop configuration fields that they do not know, and refuse memory streams and new names. The server
-// ends a transfer after five seconds of silence, so an archive passes through a local file, except on its way to a PVC.
+// ends a transfer after five seconds of silence, so both directions keep it alive while the destination is slow.
+// A local file is used for servers before 2.15, for the stream that a restore replaces, and after a failed upload.
 package streams
 
 import (
@@ -52,6 +53,9 @@ type Client struct {
 	// A cluster keeps the name of a stream whose restore failed, and of one that it cannot load, but reports both as not
 	// found. begun has the streams that this client began to restore, and unloaded has the other such names that it met.
 	begun, unloaded sync.Map
+	// account caches the result of accountInfo.
+	account     *api.JetStreamAccountStats
+	accountOnce sync.Once
 }
 
 // Dial connects to an account.

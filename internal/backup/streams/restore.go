@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"net/http"
 	"strings"
 
 	"github.com/nats-io/jsm.go/backup"
@@ -108,6 +109,16 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 		return nil, nil
 	}
 
+	// The predictions for other streams assume that this one can be restored.
+	space, err := r.reserve(ctx, current)
+	if err != nil {
+		return nil, err
+	}
+	space.Release()
+	if err := r.checkConsumers(ctx, current); err != nil {
+		return nil, err
+	}
+
 	conflicts, err := r.predict(ctx)
 	target := task.Item{Kind: task.Stream, Source: r.Item.Source, Name: r.Target.As}
 	if r.Item.Lacks > 0 {
@@ -139,14 +150,20 @@ func (r *Restore) Apply(ctx context.Context) error {
 		return nil
 	}
 
+	space, err := r.reserve(ctx, current)
+	if err != nil {
+		return err
+	}
+	defer space.Release()
+
 	a, err := r.open(ctx)
 	if err != nil {
 		return err
 	}
 	defer a.close()
 
-	config := r.config(a.Config, current)
-	found, err := r.examine(a)
+	config := r.Client.withRoomForConsumers(ctx, a, r.config(a.Config, current))
+	found, err := r.examine(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -159,13 +176,28 @@ func (r *Restore) Apply(ctx context.Context) error {
 	return failure.Retry(ctx, func() error { return r.finish(ctx, a.Config) })
 }
 
+// reserve reserves the scratch space for the archive, and for the snapshot of replaceOrPutBack.
+func (r *Restore) reserve(ctx context.Context, current *description) (*repository.Reservation, error) {
+	if current == nil || current.State.Bytes == 0 || r.facts(current).Partial {
+		return r.Repository.Reserve(ctx, legacyScratch(r.Item))
+	}
+	space, err := r.Repository.Reserve(ctx, legacyScratch(r.Item)+int64(current.State.Bytes))
+	if err != nil {
+		return nil, fmt.Errorf("to put %s back if its restore fails, %w, or restore under another name", r.Target.As, err)
+	}
+	return space, nil
+}
+
 // replaceOrPutBack holds a snapshot of the target meanwhile, because the server examines a restore only after the
 // target is gone. A target that cannot be read is still replaced: that may be the reason for the restore.
 func (r *Restore) replaceOrPutBack(ctx context.Context, a *archive, config object, current *description) error {
 	var previous *archive
 	var err error
 	if current != nil && !r.facts(current).Partial {
-		previous, err = r.Client.snapshot(ctx, r.Repository, scope{stream: r.Target.As})
+		previous, err = r.Client.snapshot(ctx, r.Repository, scope{stream: r.Target.As, addsReplaced: r.Target.Overwrite})
+		if failure.Reason(err) == task.NoRoom || failure.IsFull(err) {
+			return failure.New(task.NoRoom, "taking the snapshot from which %s could be put back: %w", r.Target.As, err)
+		}
 		if err != nil {
 			slog.Warn("The existing stream cannot be put back if the restore fails", "stream", r.Target.As, "error", err)
 		} else {
@@ -193,19 +225,25 @@ func (r *Restore) putBack(ctx context.Context, previous *archive, cause error) e
 	if err == nil && !r.facts(current).MayPutBack() {
 		return cause
 	}
+	config := r.Client.withRoomForConsumers(ctx, previous, previous.Config)
 	err = failure.Retry(ctx, func() error {
 		if err := r.deleteTarget(ctx); err != nil {
 			return err
 		}
-		return r.Client.send(ctx, previous, previous.Config, edits{})
+		return r.Client.send(ctx, previous, config, edits{})
 	})
+	if err == nil && config["max_consumers"] != previous.Config["max_consumers"] {
+		err = failure.Retry(ctx, func() error {
+			return r.Client.call(ctx, "STREAM.UPDATE."+r.Target.As, previous.Config, nil)
+		})
+	}
 	if err != nil {
 		return fmt.Errorf("%w. Putting the earlier stream back failed too: %w", cause, err)
 	}
 	return fmt.Errorf("%w. The earlier stream was put back", cause)
 }
 
-// open downloads the archive, in the format of the target's server.
+// open returns the archive, in the format of the target's server.
 func (r *Restore) open(ctx context.Context) (*archive, error) {
 	a, err := fetch(ctx, r.Repository, r.Item)
 	if err != nil {
@@ -290,6 +328,12 @@ func (r *Restore) replace(ctx context.Context, a *archive, config object) (err e
 		if err == nil {
 			return nil
 		}
+		if strings.Contains(err.Error(), "maximum consumers limit") {
+			advice := fmt.Sprintf("%v. Raise the account's limit or the server's default_max_consumers to %d", err,
+				a.State.Consumers)
+			// The server's own status would make failure.Retry send the archive again.
+			return failure.Wrap(task.SourceFailed, &apiError{Status: http.StatusBadRequest, Description: advice})
+		}
 		if adapted := r.adapt(config, err); !adapted {
 			return err
 		}
@@ -345,9 +389,6 @@ func (r *Restore) adapt(config object, err error) bool {
 
 // edits returns the changes that fit the archive's consumers and messages to the target.
 func (r *Restore) edits(a *archive, config object) edits {
-	if a.legacy {
-		return edits{}
-	}
 	changes := edits{consumer: func(consumer object) {
 		r.removeOwner(consumer)
 		if config["num_replicas"] != a.Config["num_replicas"] {
@@ -449,5 +490,6 @@ func (r *Restore) finish(ctx context.Context, archived object) error {
 	delete(metadata, restoringKey)
 	current.Config["metadata"] = metadata
 	current.Config["max_msg_size"] = cmp.Or(archived.number("max_msg_size"), unlimited)
+	current.Config["max_consumers"] = cmp.Or(archived.number("max_consumers"), unlimited)
 	return r.Client.call(ctx, "STREAM.UPDATE."+r.Target.As, current.Config, nil)
 }
