@@ -131,7 +131,15 @@ func (a *agent) contents(catalog repository.Catalog) (copies []*repository.Copy)
 
 // addFailures reports the items that a run failed to back up or did not finish, except those among the copies.
 func (a *agent) addFailures(run *repository.Run, copies []*repository.Copy) {
+	isCopied := map[string]bool{} // a run that did not end lists every item, so this saves most of the searches below
+	for _, c := range copies {
+		isCopied[c.String()] = true
+	}
+
 	for _, missing := range run.Missing {
+		if isCopied[missing.String()] {
+			continue
+		}
 		isListed := slices.ContainsFunc(a.result.Missing, missing.Covers)
 		hasCopy := slices.ContainsFunc(copies, func(c *repository.Copy) bool { return missing.Covers(c.Item) })
 		if !isListed && !hasCopy {

@@ -204,6 +204,9 @@ func (b *backup) reportUnmatched(fields []string) {
 func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 	problems := b.issueCredentials(ctx, t)
 	for _, err := range problems {
+		if sources.IsPreparing(err) {
+			return err
+		}
 		if err := resource.IgnoreProblem(err); err != nil {
 			return err
 		}
@@ -261,7 +264,7 @@ func (b *backup) issueCredentials(ctx context.Context, t *task.Task) (problems [
 	for i, cluster := range clusters {
 		err := cluster.Err
 		if err == nil {
-			err = addBuckets(ctx, t, cluster, b.of.Spec.Sources.Garage[i])
+			err = b.addBuckets(ctx, t, cluster, b.of.Spec.Sources.Garage[i])
 		}
 		recordIfFailed(task.Bucket, cluster.Name.Name, err)
 	}
@@ -283,16 +286,16 @@ func (b *backup) addAccount(ctx context.Context, t *task.Task, account sources.A
 	return err
 }
 
-func addBuckets(ctx context.Context, t *task.Task, cluster *sources.Cluster, source v1alpha1.GarageSource) error {
+func (b *backup) addBuckets(
+	ctx context.Context, t *task.Task, cluster *sources.Cluster, source v1alpha1.GarageSource,
+) error {
 	buckets, err := cluster.Select(ctx, source, t.Destination)
 	t.Unavailable = append(t.Unavailable, cluster.Unheld...)
-	if len(buckets) == 0 {
+	if err != nil {
 		return err
 	}
-	key, err := cluster.Key(ctx, buckets, sources.ReadOnly)
-	if err == nil {
-		t.Garage = append(t.Garage, task.Garage{Source: cluster.Name.Name, S3: key, Buckets: sources.Targets(buckets)})
-	}
+	issued, err := cluster.ScheduleKeys(ctx, b.of.UID, buckets)
+	t.Garage = append(t.Garage, issued...)
 	return err
 }
 
@@ -349,6 +352,12 @@ func (b *backup) prune(ctx context.Context) error {
 		b.Emit("RunsPruned", "Removed expired copies from the runs %s", msgfmt.Names(result.Removed))
 	}
 
+	if copies := countCopies(result.Runs); copies > manyCopies {
+		b.Events.Warning(b.of, nil, "TooManyCopies", string(task.Prune), fmt.Sprintf("The destination has %d copies of "+
+			"streams and buckets, and every Job needs about 1 KiB of memory for each. Set or shorten spec.retention, or "+
+			"raise the memory in spec.job.resources", copies))
+	}
+
 	b.object.Status.Inventory = inventory(result, policy)
 	b.Status.Runs = convertRuns(result.Runs, v1alpha1.MaxRuns)
 	if result.Failure != nil {
@@ -361,6 +370,16 @@ func (b *backup) prune(ctx context.Context) error {
 	}
 	b.finish(b.Status.Total.Items > 0)
 	return nil
+}
+
+// manyCopies is the size of a catalog that takes about half of a Job's default memory.
+const manyCopies = 100_000
+
+func countCopies(runs []task.Run) (copies int) {
+	for _, run := range runs {
+		copies += run.Items
+	}
+	return copies
 }
 
 // inventory converts the result of a prune. If a list is too long, it keeps what needs attention.

@@ -42,6 +42,7 @@ func (c *Controller) operation(
 	s *resource.Session, kind string, object client.Object, status *v1alpha1.OperationStatus,
 ) operation {
 	access := sources.Access{Session: s, Pool: c.pool, Owner: object, Kind: kind, Status: status}
+	access.Preparation = c.preparations.Resume()
 	return operation{jobs.Runner{Access: access, Agent: c.Agent}}
 }
 

@@ -346,7 +346,8 @@ func (r *restore) issueCredentials(ctx context.Context, t *task.Task, routes []r
 	problems := make([]error, len(routes))
 	isFatal := func(err error) bool {
 		transient := []string{v1alpha1.ReasonSourceNotReady, v1alpha1.ReasonJobPending}
-		return err != nil && !slices.Contains(transient, resource.ReasonOf(err))
+		isUnavailable := slices.Contains(transient, resource.ReasonOf(err)) && !sources.IsPreparing(err)
+		return err != nil && !isUnavailable
 	}
 
 	for i, route := range routes {
@@ -388,12 +389,9 @@ func (r *restore) resolve(ctx context.Context, t *task.Task, route route) (func(
 	}
 
 	return func() error {
-		key, err := cluster.Key(ctx, buckets, sources.ReadWrite)
-		if err != nil {
-			return err
-		}
-		t.Garage = append(t.Garage, task.Garage{Source: route.source, S3: key, Buckets: sources.Targets(buckets)})
-		return nil
+		issued, err := cluster.JobKeys(ctx, route.source, buckets, true /* write */)
+		t.Garage = append(t.Garage, issued...)
+		return err
 	}, nil
 }
 
@@ -430,10 +428,15 @@ func (r *restore) buckets(ctx context.Context, route route) (*sources.Cluster, [
 }
 
 func (r *restore) restoreSettings(ctx context.Context, routes []route, restored []task.Item, runs []task.Run) error {
+	isRestored := map[string]bool{}
+	for _, item := range restored {
+		isRestored[item.String()] = true
+	}
+
 	for _, route := range routes {
 		route.targets = slices.DeleteFunc(route.targets, func(target task.Target) bool {
 			item := task.Item{Kind: route.kind, Source: route.source, Name: target.Name}
-			return !slices.ContainsFunc(restored, item.Covers)
+			return !isRestored[item.String()]
 		})
 		if route.kind != task.Bucket || len(route.targets) == 0 {
 			continue

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"sync"
 	"time"
 
@@ -68,10 +69,13 @@ type Controller struct {
 	Namespaces []string
 	// DNS defaults to the resolver of the process.
 	DNS sources.Resolver
+	// Transport carries the requests to Garage. It defaults to direct connections.
+	Transport http.RoundTripper
 
-	locator locator
-	pool    *connect.Pool
-	gauges  gauges
+	locator      locator
+	pool         *connect.Pool
+	gauges       gauges
+	preparations sources.Preparations
 	// starting keeps two backups of one schedule from both finding that none runs.
 	starting sync.Mutex
 }
@@ -89,7 +93,7 @@ func (c *Controller) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 	}
 
 	c.locator = c.newLocator(mgr.GetAPIReader())
-	c.pool = connect.NewPool(mgr.GetAPIReader(), mgr.GetAPIReader(), nil)
+	c.pool = connect.NewPool(mgr.GetAPIReader(), mgr.GetAPIReader(), c.Transport)
 	c.gauges = newGauges(c.Registry)
 	env := resource.Env{
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: c.Clock, OwnerID: c.OwnerID, ClusterID: c.ClusterID,

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -114,6 +115,10 @@ type Run struct {
 	// Copies has the entries by Summary.Folder.
 	Copies map[string]*Copy
 	files  []string
+
+	// failed has the folders of Missing, once hasFailed has needed them.
+	failed      map[string]bool
+	indexFailed sync.Once
 }
 
 // A Copy is the catalog's entry for one item in one run.
@@ -330,11 +335,16 @@ func (run *Run) hasData() bool {
 
 // hasFailed reports whether the run lists an item, or all items of its source, as missing.
 func (run *Run) hasFailed(folder string) bool {
-	return slices.ContainsFunc(run.Missing, func(missing task.Item) bool {
-		failed := Summary{Item: missing}.Folder()
-		isBelow, _ := path.Match(failed, folder) // task.Any is a pattern
-		return failed == folder || isBelow
+	run.indexFailed.Do(func() {
+		run.failed = map[string]bool{}
+		for _, missing := range run.Missing {
+			run.failed[Summary{Item: missing}.Folder()] = true
+		}
 	})
+
+	source := path.Dir(folder)
+	kind := path.Dir(source)
+	return run.failed[folder] || run.failed[path.Join(source, task.Any)] || run.failed[path.Join(kind, task.Any, task.Any)]
 }
 
 // History returns the state of an item in each run that knows it.

@@ -3,7 +3,6 @@ package repository
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/md5" //nolint:gosec // S3 defines this checksum
 	"crypto/sha256"
@@ -462,37 +461,17 @@ func (r *Repository) walk(ctx context.Context, folder string, visit func(name st
 	return destinationError("listing", folder, err)
 }
 
-func walkDirectory(root, folder string, visit func(name string, size int64)) error {
-	names, failed := listDirectory(path.Join(root, folder))
-	for _, name := range names {
-		info, err := os.Stat(path.Join(root, folder, name))
-		switch {
-		case errors.Is(err, os.ErrNotExist): // it was removed after the listing
-		case err != nil:
-			return err
-		case info.IsDir():
-			err := walkDirectory(root, folder+"/"+name, visit)
-			failed = cmp.Or(failed, err)
-		default:
-			visit(folder+"/"+name, info.Size())
-		}
-	}
-	return failed
-}
-
 // Inventory lists the data of all runs, and returns a test for whether a file exists with the right size.
 func (r *Repository) Inventory(ctx context.Context) (func(name string, size int64) bool, error) {
-	var hashes []uint64
+	hashes := &hashSet{}
 	seed := maphash.MakeSeed()
 	err := r.walk(ctx, runsFolder, func(name string, size int64) {
-		hashes = append(hashes, maphash.String(seed, name)+uint64(size))
+		hashes.add(maphash.String(seed, name) + uint64(size))
 	})
-	slices.Sort(hashes)
 	return func(name string, size int64) bool {
 		if r.cipher != nil {
 			size = r.cipher.EncryptedSize(size)
 		}
-		_, found := slices.BinarySearch(hashes, maphash.String(seed, name)+uint64(size))
-		return found
+		return hashes.has(maphash.String(seed, name) + uint64(size))
 	}, err
 }

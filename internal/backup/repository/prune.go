@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/nats-io/jsm.go"
-	"github.com/rclone/rclone/fs/operations"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/retention"
@@ -94,12 +93,14 @@ type pruner struct {
 	task   task.Task
 	now    time.Time
 	result *task.Result
+	// needed has the hashes of the inherited files of all items that loadNeededFiles has read.
+	needed *hashSet
 }
 
 // Prune removes expired copies, and the files that nothing needs. It sets the result's Removed and Held. The next prune
 // finishes one that was interrupted.
 func (r *Repository) Prune(ctx context.Context, t task.Task, now time.Time, result *task.Result) error {
-	p := pruner{Repository: r, task: t, now: now, result: result}
+	p := pruner{Repository: r, task: t, now: now, result: result, needed: &hashSet{}}
 	// The data folders are listed before the catalog is read. A run writes its start marker before any data, so the
 	// catalog then has every listed run that is still being written.
 	stored, listErr := r.list(ctx, runsFolder)
@@ -216,6 +217,12 @@ func (catalog Catalog) canContinue(c *Copy) bool {
 
 // collect removes the stored data that no entry needs. It keeps all files of an item whose needs are unknown.
 func (p pruner) collect(ctx context.Context, before Catalog, stored []string) error {
+	isKnown := map[string]bool{} // this frees the earlier catalog before the next is read
+	for _, run := range before {
+		isKnown[run.Name] = true
+	}
+	wasRunning := slices.ContainsFunc(before, p.mayRun)
+
 	catalog, catalogErr := p.Catalog(ctx)
 	pinned, err := p.loadAndExpirePins(ctx, p.now)
 	if err := cmp.Or(catalogErr, err); err != nil {
@@ -223,8 +230,8 @@ func (p pruner) collect(ctx context.Context, before Catalog, stored []string) er
 	}
 
 	// A listing is not atomic, so it can lack records of a run that has ended meanwhile.
-	isNew := func(run *Run) bool { return before.Find(run.Name) == nil }
-	if slices.ContainsFunc(before, p.mayRun) || slices.ContainsFunc(catalog, isNew) {
+	isNew := func(run *Run) bool { return !isKnown[run.Name] }
+	if wasRunning || slices.ContainsFunc(catalog, isNew) {
 		slog.Info("Leaving the data to a later prune, because a backup may be running")
 		return nil
 	}
@@ -271,16 +278,15 @@ func (p pruner) loadNeededFiles(
 	}
 
 	seed := maphash.MakeSeed()
-	hashes := map[uint64]bool{}
 	for _, run := range catalog {
 		if c := run.Copies[folder]; c != nil && c.Committed {
-			if err := p.eachFile(ctx, c, func(name string) { hashes[maphash.String(seed, name)] = true }); err != nil {
+			if err := p.eachFile(ctx, c, func(name string) { p.needed.add(maphash.String(seed, name)) }); err != nil {
 				return all, fmt.Errorf("%w. No data of %s is pruned until that copy expires, you repair it, or you discard "+
 					"it by deleting %s", err, folder, p.stored(c.file(recordFile)))
 			}
 		}
 	}
-	return func(name string) bool { return hashes[maphash.String(seed, name)] }, nil
+	return func(name string) bool { return p.needed.has(maphash.String(seed, name)) }, nil
 }
 
 // eachFile visits the files that a copy has inherited.
@@ -332,6 +338,6 @@ func (r *Repository) sweep(ctx context.Context, folder string, keep func(name st
 	if !hasRemoved || !r.IsVolume() {
 		return nil
 	}
-	err = operations.Rmdirs(ctx, r.files, r.stored(folder), false /* leaveRoot */)
+	err = removeEmptyDirectories(path.Join(r.files.Root(), r.stored(folder)))
 	return destinationError("cleaning up", folder, err)
 }

@@ -18,10 +18,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
-	"github.com/holdfast-dev/holdfast/internal/garage/emptying"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
-	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -36,15 +34,11 @@ type Bucket struct {
 	// isUnnamed is true if the bucket has no global alias. The Job's key then gets a local one.
 	isUnnamed bool
 	// observed and declared are the bucket in Garage and the spec of its GarageBucket. Only a restore has them.
+	// observed can lack all but the ID, the aliases and the markers.
 	observed adminapi.Bucket
 	declared garagev1beta1.GarageBucketSpec
 	// isOwnerUnknown is true if observed may lack markers that the bucket has.
 	isOwnerUnknown bool
-}
-
-// Targets returns the buckets as a Job needs them.
-func Targets(buckets []Bucket) []task.Target {
-	return lists.Map(buckets, func(bucket Bucket) task.Target { return bucket.Target })
 }
 
 // settings is what a backup stores about a bucket.
@@ -93,27 +87,22 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 		return nil, c.explain(err)
 	}
 
-	var buckets []Bucket
-	for _, listed := range candidates {
-		bucket := Bucket{id: listed.ID, isUnnamed: len(listed.GlobalAliases) == 0}
-		bucket.Name = selectedName(listed, task.Selection(source.Buckets))
-		if bucket.Name == "" {
-			continue
-		}
-		// A tenant can make the reply too large. Its objects are then backed up without settings.
-		observed, err := c.garage.GetBucket(ctx, listed.ID)
-		if errors.Is(err, adminapi.ErrNoSuchBucket) || isDestination(observed, to) {
-			continue
-		}
+	nameOf := func(listed adminapi.Bucket) string { return selectedName(listed, task.Selection(source.Buckets)) }
+	selected := slices.DeleteFunc(candidates, func(listed adminapi.Bucket) bool { return nameOf(listed) == "" })
+	described, err := c.describe(ctx, selected, to)
+	if err != nil {
+		return nil, c.explain(err)
+	}
 
-		if adminapi.IgnoreTooLarge(err) != nil {
-			return nil, c.explain(err)
+	var buckets []Bucket
+	var withoutRules []string
+	for i, listed := range selected {
+		if described[i].isSkipped {
+			continue
 		}
-		deletion := emptying.JournalOf(observed)
-		bucket.PartlyDeleted = deletion.Phase != emptying.NotStarted
-		saved := settings{
-			Website: observed.Website, Quotas: deletion.Quotas, Lifecycle: observed.Lifecycle, CORS: observed.CORS,
-		}
+		bucket := Bucket{id: listed.ID, isUnnamed: len(listed.GlobalAliases) == 0, Target: task.Target{
+			Name: nameOf(listed), Settings: described[i].settings, PartlyDeleted: described[i].partlyDeleted,
+		}}
 		site := c.Target.Site(c.access.ClusterID)
 		marked := marker.OfBucket(listed)
 		if marked.IsFrom(c.access.OwnerID) && !site.Admits(marked.Cluster) {
@@ -123,17 +112,12 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 			continue
 		}
 
-		if marked.Identity != "" {
-			saved.Marker = marked.String()
+		if described[i].lacksRules {
+			withoutRules = append(withoutRules, bucket.Name)
 		}
-		bucket.Settings, err = json.Marshal(saved)
-		if err != nil {
-			return nil, err
-		}
-		withoutRules := dropRules(&bucket.Target, maxBucketSettings)
-		c.access.WarnOfSettings(withoutRules)
 		buckets = append(buckets, bucket)
 	}
+	c.access.WarnOfSettings(withoutRules)
 	return buckets, nil
 }
 
@@ -229,8 +213,9 @@ func (c *Cluster) candidates(ctx context.Context, source v1alpha1.GarageSource) 
 	own, err := c.resources(ctx, selector)
 	ids := map[string]bool{}
 	var unheld error
+	listed := markersByID(all)
 	for _, bucket := range own {
-		markers, exists := marker.Listed(all, bucket.Status.BucketID)
+		markers, exists := listed[bucket.Status.BucketID]
 		if exists && c.isTenant() && !c.holds(&bucket, adminapi.Bucket{Markers: markers}) {
 			name := client.ObjectKeyFromObject(&bucket)
 			unheld = notReady(inspect("GarageBucket", name), "GarageBucket %s does not hold the bucket in its status", name)
@@ -245,6 +230,14 @@ func (c *Cluster) candidates(ctx context.Context, source v1alpha1.GarageSource) 
 		return nil, cmp.Or(err, unheld)
 	}
 	return slices.DeleteFunc(all, func(bucket adminapi.Bucket) bool { return !ids[bucket.ID] }), err
+}
+
+func markersByID(buckets []adminapi.Bucket) map[string][]adminapi.Alias {
+	markers := map[string][]adminapi.Alias{}
+	for _, bucket := range buckets {
+		markers[bucket.ID] = bucket.Markers
+	}
+	return markers
 }
 
 // holds reports whether the bucket's marker names the GarageBucket, which may be nil.
@@ -267,13 +260,10 @@ func (c *Cluster) Prepare(ctx context.Context, targets []task.Target, renames []
 		return nil, err
 	}
 
-	buckets := make([]Bucket, len(targets))
-	for i, target := range targets {
-		observed, err := c.ensureBucket(ctx, target, managerOf(own, target.As))
-		if err != nil {
-			return nil, c.explain(err)
-		}
-		buckets[i] = Bucket{Target: target, id: observed.ID, observed: observed}
+	managers := managersByAlias(own)
+	buckets, err := c.ensureBuckets(ctx, targets, managers)
+	if err != nil {
+		return nil, c.explain(err)
 	}
 
 	listed, err := c.garage.ListBuckets(ctx)
@@ -281,10 +271,11 @@ func (c *Cluster) Prepare(ctx context.Context, targets []task.Target, renames []
 		return nil, c.explain(err)
 	}
 
+	markers := markersByID(listed)
 	for i := range buckets {
 		bucket := &buckets[i]
-		manager := managerOf(own, buckets[i].As)
-		bucket.takeMarkers(listed)
+		manager := managers[bucket.As]
+		bucket.takeMarkers(markers)
 		if err := c.checkReceiver(*bucket, manager, renames); err != nil {
 			return nil, err
 		}
@@ -296,8 +287,8 @@ func (c *Cluster) Prepare(ctx context.Context, targets []task.Target, renames []
 }
 
 // takeMarkers completes the bucket from the list of all buckets. In Garage 2.2, only that has the markers.
-func (b *Bucket) takeMarkers(listed []adminapi.Bucket) {
-	markers, found := marker.Listed(listed, b.observed.ID)
+func (b *Bucket) takeMarkers(listed map[string][]adminapi.Alias) {
+	markers, found := listed[b.observed.ID]
 	if found {
 		b.observed.Markers = markers
 	}
@@ -354,14 +345,16 @@ func savedMarker(target task.Target) marker.Bucket {
 	return marker.OfBucket(adminapi.Bucket{Markers: []adminapi.Alias{{Local: settingsOf(target).Marker}}})
 }
 
-// managerOf returns the GarageBucket that declares the alias, or nil. It prefers one that has a bucket.
-func managerOf(own []garagev1beta1.GarageBucket, alias string) (manager *garagev1beta1.GarageBucket) {
+// managersByAlias returns the GarageBucket that declares each alias. It prefers one that has a bucket.
+func managersByAlias(own []garagev1beta1.GarageBucket) map[string]*garagev1beta1.GarageBucket {
+	managers := map[string]*garagev1beta1.GarageBucket{}
 	for i, bucket := range own {
-		if cmp.Or(bucket.Spec.GlobalAlias, bucket.Name) == alias && (manager == nil || bucket.Status.BucketID != "") {
-			manager = &own[i]
+		alias := cmp.Or(bucket.Spec.GlobalAlias, bucket.Name)
+		if managers[alias] == nil || bucket.Status.BucketID != "" {
+			managers[alias] = &own[i]
 		}
 	}
-	return manager
+	return managers
 }
 
 // refuseForeignBucket gives the same answer whether or not another tenant has a bucket of that name.
@@ -370,15 +363,49 @@ func (c *Cluster) refuseForeignBucket(alias string) error {
 		fmt.Sprintf("Create a GarageBucket for %s in GarageCluster %s, and wait until it has a bucket", alias, c.Name))))
 }
 
+// ensureBuckets sends requests only for the targets that the list of all buckets does not identify.
+func (c *Cluster) ensureBuckets(
+	ctx context.Context, targets []task.Target, managers map[string]*garagev1beta1.GarageBucket,
+) ([]Bucket, error) {
+	listed, err := c.garage.ListBuckets(ctx)
+	if adminapi.IgnoreTooLarge(err) != nil {
+		return nil, err
+	}
+	named := map[string][]adminapi.Bucket{}
+	for _, bucket := range listed {
+		for _, alias := range bucket.GlobalAliases {
+			named[alias] = append(named[alias], bucket)
+		}
+	}
+
+	buckets := make([]Bucket, len(targets))
+	for i, target := range targets {
+		observed, err := c.ensureBucket(ctx, target, managers[target.As], named[target.As])
+		if err != nil {
+			return nil, err
+		}
+		buckets[i] = Bucket{Target: target, id: observed.ID, observed: observed}
+	}
+	return buckets, nil
+}
+
+// ensureBucket takes the buckets that list the target's alias. Concurrent changes on two nodes can leave several.
 func (c *Cluster) ensureBucket(
-	ctx context.Context, target task.Target, manager *garagev1beta1.GarageBucket,
+	ctx context.Context, target task.Target, manager *garagev1beta1.GarageBucket, named []adminapi.Bucket,
 ) (adminapi.Bucket, error) {
 	if c.isTenant() && (manager == nil || lastID(manager) == "") {
 		return adminapi.Bucket{}, c.refuseForeignBucket(target.As)
 	}
+	if len(named) == 1 {
+		return named[0], nil
+	}
+
 	observed, err := c.garage.GetBucketByAlias(ctx, target.As)
 	if errors.Is(err, adminapi.ErrNoSuchBucket) {
-		return c.createWithinLimits(ctx, target, manager)
+		err = c.access.step(func() (err error) {
+			observed, err = c.createWithinLimits(ctx, target, manager)
+			return err
+		})
 	}
 	return observed, err
 }
@@ -388,7 +415,7 @@ func (c *Cluster) markerOf(manager *garagev1beta1.GarageBucket, alias string) ma
 	return marker.NewBucket(identity, marker.Holder(manager), alias, manager.Status.ManagedSettings)
 }
 
-// creations keeps two restores of one tenant from counting its buckets at the same time.
+// creations keeps two restores of one tenant from counting its buckets at the same time, and remembers the marker key.
 var creations = managed.NewInventory()
 
 // createWithinLimits applies the limits of a tenant's grants to a bucket that the operator does not create.
@@ -441,7 +468,7 @@ func (c *Cluster) createBucket(
 	} else {
 		marked.Serial = c.access.Clock.Now().Unix()
 		marked.Cluster = c.access.ClusterID
-		err = managed.NewInventory().WithMarkerKey(ctx, c.garage, func(key string) (err error) {
+		err = creations.WithMarkerKey(ctx, c.garage, func(key string) (err error) {
 			created, err = c.garage.CreateBucket(ctx, target.As, adminapi.Alias{KeyID: key, Local: marked.String()})
 			return err
 		})
@@ -488,6 +515,19 @@ func settingsOf(target task.Target) (saved settings) {
 // RestoreSettings applies the settings from a backup that began at the given time. Call it after the objects are
 // restored, because a quota could refuse them.
 func (c *Cluster) RestoreSettings(ctx context.Context, bucket Bucket, began time.Time) error {
+	blank := bucket
+	blank.observed = adminapi.Bucket{Created: began}
+	if blank.missingSettings(began) == (adminapi.BucketUpdate{}) { // not even a new bucket would get any
+		return nil
+	}
+	return c.once("configure "+bucket.As, func() error { return c.applySettings(ctx, bucket, began) })
+}
+
+func (c *Cluster) applySettings(ctx context.Context, bucket Bucket, began time.Time) (err error) {
+	bucket.observed, err = c.garage.GetBucket(ctx, bucket.id)
+	if err != nil {
+		return c.explain(err)
+	}
 	if update := bucket.missingSettings(began); update != (adminapi.BucketUpdate{}) {
 		if _, err := c.garage.UpdateBucket(ctx, bucket.id, update); err != nil {
 			return c.explain(err)

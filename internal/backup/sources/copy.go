@@ -48,15 +48,18 @@ func (a Access) AddCopyTarget(ctx context.Context, t *task.Task, bucketName stri
 		return unready
 	}
 
-	t.Copy.MaxObjects = buckets[0].observed.Quotas.MaxObjects
-	t.Copy.MaxSize = buckets[0].observed.Quotas.MaxSize
+	observed, err := cluster.garage.GetBucket(ctx, buckets[0].id)
+	if err != nil {
+		return cluster.explain(err)
+	}
+	t.Copy.MaxObjects = observed.Quotas.MaxObjects
+	t.Copy.MaxSize = observed.Quotas.MaxSize
 	t.Copy.Free, err = cluster.freeSpace(ctx)
 	if err != nil {
 		return cluster.explain(err)
 	}
 
-	key, err := cluster.Key(ctx, buckets, !t.Copy.DryRun)
-	t.Garage = []task.Garage{{Source: ref.Name, S3: key, Buckets: Targets(buckets)}}
+	t.Garage, err = cluster.JobKeys(ctx, ref.Name, buckets, !t.Copy.DryRun)
 	return err
 }
 

@@ -4,9 +4,9 @@
 //
 // # Crash safety
 //
-// A credential has a name that follows from its Job, and is journalled in the status before it is created. It leaves
-// the journal after it is revoked. If the status is lost, a key expires. A NatsUser would be renewed, so it names its
-// owner, and the next login in its namespace deletes it once that owner is gone.
+// A credential is journalled in the status before it gives any access, and leaves the journal after it is revoked. If
+// the status is lost, a key expires. A NatsUser would be renewed, so it names its owner, and the next login in its
+// namespace deletes it once that owner is gone.
 package sources
 
 import (
@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
@@ -49,6 +50,8 @@ type Access struct {
 	// Status has the journal, and Timeout is that of the Jobs. A schedule needs neither.
 	Status  *v1alpha1.OperationStatus
 	Timeout time.Duration
+	// Preparation is needed to give a Job access to buckets.
+	Preparation *Preparation
 }
 
 func (a Access) locate(ref v1alpha1.ObjectReference) client.ObjectKey {
@@ -183,9 +186,8 @@ func (a Access) journal(
 	})
 	if i < 0 {
 		i = len(a.Status.Credentials)
-		if i == v1alpha1.MaxCredentials {
-			return time.Time{}, Invalid("Split them between several schedules",
-				"One Job can use at most %d sources", v1alpha1.MaxCredentials)
+		if err := a.checkJournalRoom(); err != nil {
+			return time.Time{}, err
 		}
 
 		a.Status.Credentials = append(a.Status.Credentials, entry)
@@ -199,6 +201,14 @@ func (a Access) journal(
 		stored.ExpiresAt = new(metav1.NewTime(needed.Add(ExpiryMargin).Truncate(time.Second)))
 	}
 	return stored.ExpiresAt.Time, a.SaveStatus(ctx)
+}
+
+func (a Access) checkJournalRoom() error {
+	if len(a.Status.Credentials) < v1alpha1.MaxCredentials {
+		return nil
+	}
+	return Invalid("Split them between several schedules", "One Job can use at most %d sources, and every %d buckets "+
+		"count as one", v1alpha1.MaxCredentials, keyplan.BucketsPerKey)
 }
 
 // Recheck returns a problem if a grant that the current Job depends on was withdrawn. It skips a grant that it cannot
@@ -237,6 +247,11 @@ func (a Access) revoke(ctx context.Context, credential v1alpha1.Credential) erro
 	return nil
 }
 
+func (a Access) warnOfExpired(id string, err error) {
+	a.Events.Warning(a.Owner, nil, "CredentialExpired", "Revoke",
+		"Could not delete "+id+", which has expired: "+err.Error())
+}
+
 // ExceptNone makes Revoke revoke the credentials of every Job.
 const ExceptNone = ""
 
@@ -261,8 +276,7 @@ func (a Access) Revoke(ctx context.Context, except string) error {
 		err := *results[credential]
 		hasExpired := credential.ExpiresAt != nil && a.Clock.Now().After(credential.ExpiresAt.Time)
 		if err != nil && hasExpired {
-			a.Events.Warning(a.Owner, nil, "CredentialExpired", "Revoke",
-				"Could not delete "+credential.ID+", which has expired: "+err.Error())
+			a.warnOfExpired(credential.ID, err)
 			return true
 		}
 		if err != nil {

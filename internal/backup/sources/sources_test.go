@@ -162,7 +162,7 @@ func TestABucketWhoseMarkersAreHiddenIsNotUnowned(t *testing.T) {
 		"no list, but confirmed": {renames: []v1alpha1.Rename{{From: "data", To: "data"}}},
 	} {
 		bucket := Bucket{Target: task.Target{Name: "data", As: "data"}, observed: adminapi.Bucket{ID: "id"}}
-		bucket.takeMarkers(c.listed)
+		bucket.takeMarkers(markersByID(c.listed))
 		err := restoring.checkReceiver(bucket, c.manager, c.renames)
 		gomega.NewWithT(t).Expect(resource.ReasonOf(err)).To(gomega.Equal(c.want), name)
 	}

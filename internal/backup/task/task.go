@@ -184,7 +184,7 @@ type Connection struct {
 
 // Garage is a set of buckets in one cluster, and a key for exactly those.
 type Garage struct {
-	// Source is the cluster's name in the backup. It is a DNS subdomain, and unique among the Garage sources of a Backup.
+	// Source is the cluster's name in the backup. It is a DNS subdomain. A cluster with many buckets has several sets.
 	Source  string   `json:"source"`
 	S3      S3       `json:"s3"`
 	Buckets []Target `json:"buckets,omitempty"`

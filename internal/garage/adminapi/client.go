@@ -32,6 +32,8 @@ const (
 	// snapshotTimeout applies to CreateMetadataSnapshot, which copies the entire database. A slower copy would be
 	// older than the deletions that Garage remembers.
 	snapshotTimeout = 24 * time.Hour
+	// deleteKeyTimeout applies to DeleteKey, whose time grows with the square of the number of the key's buckets.
+	deleteKeyTimeout = 15 * time.Minute
 	// dialTimeout can be short because the kernel accepts connections even when Garage is busy. It is needed because
 	// packets to a deleted Pod are dropped, not refused.
 	dialTimeout = 3 * time.Second

@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/singleflight"
 )
 
 // Key is an S3 access key.
@@ -131,7 +133,28 @@ func (c *Client) UpdateKey(ctx context.Context, id string, update KeyUpdate) (Ke
 	return invoke(ctx, c, writeCall("UpdateKey", url.Values{"id": {id}}), update, readKey)
 }
 
+// keyDeletions has the requests of DeleteKey that are under way.
+var keyDeletions singleflight.Group
+
 // DeleteKey deletes a key with its permissions and local aliases. A missing key is not an error.
+//
+// Garage rewrites the key once for each of its buckets. It stops when the connection closes, and the next request
+// starts over. The request therefore continues after the caller has given up, and a later call waits for the same one.
 func (c *Client) DeleteKey(ctx context.Context, id string) error {
-	return IgnoreNotFound(c.send(ctx, writeCall("DeleteKey", url.Values{"id": {id}})))
+	op := writeCall("DeleteKey", url.Values{"id": {id}})
+	if ctx.Err() != nil {
+		return c.send(ctx, op) // it reports that nothing was sent
+	}
+	deleted := keyDeletions.DoChan(fmt.Sprintln(c.base, c.token(), id), func() (any, error) {
+		return id, c.send(context.WithoutCancel(ctx), op.within(deleteKeyTimeout))
+	})
+
+	waiting, cancel := context.WithTimeout(ctx, op.timeout)
+	defer cancel()
+	select {
+	case result := <-deleted:
+		return IgnoreNotFound(result.Err)
+	case <-waiting.Done():
+		return c.transportError(op, waiting.Err())
+	}
 }

@@ -152,11 +152,7 @@ func bucketOf(garage task.Garage, name string) realgarage.Bucket {
 
 func (f *fixture) expectRevoked(work task.Task) {
 	f.Helper()
-	f.Eventually(func() error {
-		_, err := f.admin.GetKey(f.Context(), work.Garage[0].S3.AccessKeyID)
-		return err
-	}).
-		Should(gomega.MatchError(adminapi.ErrNoSuchKey))
+	f.awaitKeysRefused(work)
 	f.Eventually(func() error {
 		conn, err := nats.Connect(f.nats.Client, nats.UserCredentialBytes(work.NATS[0].Connection.Credentials))
 		conn.Close()

@@ -1,0 +1,119 @@
+package sources
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/emptying"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
+)
+
+const (
+	// bucketsPerPage is the number of buckets in one reply. One bucket's error fails its whole page.
+	bucketsPerPage = 200
+	// minPaged is the number of buckets below which separate requests are cheaper than a page.
+	minPaged = 10
+)
+
+// A description is what a backup needs of a bucket, beyond the list of all buckets.
+type description struct {
+	// isSkipped is true for the destination, and for a bucket that was deleted after the list.
+	isSkipped     bool
+	partlyDeleted bool
+	settings      json.RawMessage
+	lacksRules    bool
+}
+
+func descriptionOf(listed, observed adminapi.Bucket, to task.Destination) description {
+	deletion := emptying.JournalOf(observed)
+	saved := settings{
+		Website: observed.Website, Quotas: deletion.Quotas, Lifecycle: observed.Lifecycle, CORS: observed.CORS,
+	}
+	if marked := marker.OfBucket(listed); marked.Identity != "" {
+		saved.Marker = marked.String()
+	}
+
+	var target task.Target
+	target.Settings, _ = json.Marshal(saved) // it cannot fail
+	dropped := dropRules(&target, maxBucketSettings)
+	return description{
+		isSkipped: isDestination(observed, to), partlyDeleted: deletion.Phase != emptying.NotStarted,
+		settings: target.Settings, lacksRules: len(dropped) > 0,
+	}
+}
+
+// describe returns the description of each bucket. It reads those that no earlier reconcile has read for this Job.
+func (c *Cluster) describe(ctx context.Context, buckets []adminapi.Bucket, to task.Destination) ([]description, error) {
+	known := c.access.progress().described
+	scope := c.Name.String()
+	if to.S3 != nil { // the user can still change the destination
+		scope = fmt.Sprintln(scope, to.S3.AccessKeyID, to.Bucket)
+	}
+	unread := lists.Filter(buckets, func(bucket adminapi.Bucket) bool {
+		_, isKnown := known[scope+bucket.ID]
+		return !isKnown
+	})
+	slices.SortFunc(unread, func(a, b adminapi.Bucket) int { return strings.Compare(a.ID, b.ID) })
+
+	reader := describer{garage: c.garage.Client, to: to}
+	for len(unread) > 0 {
+		err := c.access.step(func() error {
+			read, err := reader.next(ctx, unread)
+			if err != nil {
+				return err
+			}
+			for i := range read {
+				known[scope+unread[i].ID] = read[i]
+			}
+			unread = unread[len(read):]
+			return memlimit.Keep(ctx, memlimit.SizeOf(&read))
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return lists.Map(buckets, func(bucket adminapi.Bucket) description { return known[scope+bucket.ID] }), nil
+}
+
+// A describer reads pages of buckets until one fails, as all do before Garage 2.5, and then single buckets.
+type describer struct {
+	garage        *adminapi.Client
+	to            task.Destination
+	hasPageFailed bool
+}
+
+// next describes at least the first of the buckets, which are sorted by their IDs.
+func (d *describer) next(ctx context.Context, buckets []adminapi.Bucket) (read []description, err error) {
+	ctx, lease := memlimit.Open(ctx)
+	defer lease.Release()
+
+	if !d.hasPageFailed && len(buckets) >= minPaged {
+		limited, cancel := context.WithTimeout(ctx, stepsTime/2) // the rest is for single buckets
+		defer cancel()
+		page, err := d.garage.ListBucketsInfo(limited, buckets[0].ID, bucketsPerPage)
+		d.hasPageFailed = err != nil
+		for _, observed := range page {
+			if i := len(read); i < len(buckets) && buckets[i].ID == observed.ID {
+				read = append(read, descriptionOf(buckets[i], observed, d.to))
+			}
+		}
+	}
+	if len(read) > 0 {
+		return read, nil
+	}
+
+	observed, err := d.garage.GetBucket(ctx, buckets[0].ID)
+	if errors.Is(err, adminapi.ErrNoSuchBucket) {
+		return []description{{isSkipped: true}}, nil
+	}
+	// A tenant can make the reply too large. Its objects are then backed up without settings.
+	return []description{descriptionOf(buckets[0], observed, d.to)}, adminapi.IgnoreTooLarge(err)
+}

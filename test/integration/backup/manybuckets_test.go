@@ -1,0 +1,153 @@
+//go:build integration
+
+package backup
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptrace"
+	"path"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/test/support/must"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// A slowGarage counts the controller's requests, and advances its clock during each.
+type slowGarage struct {
+	clock *skewedClock
+	delay time.Duration
+	// lacksPages makes ListBucketsInfo an unknown endpoint, as it is before Garage 2.5.
+	lacksPages bool
+
+	mu    sync.Mutex
+	calls map[string]int
+	// streak counts the requests since the last list of buckets, with which each reconcile begins.
+	streak, longestStreak int
+}
+
+func (g *slowGarage) RoundTrip(r *http.Request) (*http.Response, error) {
+	endpoint := path.Base(r.URL.Path)
+	g.clock.skew.Add(int64(g.delay))
+	g.mu.Lock()
+	g.calls[endpoint]++
+	g.streak++
+	if endpoint == "ListBuckets" {
+		g.streak = 0
+	}
+	g.longestStreak = max(g.longestStreak, g.streak)
+	g.mu.Unlock()
+
+	if endpoint == "ListBucketsInfo" && g.lacksPages {
+		r = r.Clone(r.Context())
+		r.URL.Path += "Unknown"
+	}
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+// take returns the number of requests to each endpoint since the last call, and the time of the longest reconcile.
+func (g *slowGarage) take() (calls map[string]int, longest time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	calls = g.calls
+	g.calls = map[string]int{}
+	return calls, time.Duration(g.longestStreak) * g.delay
+}
+
+func (f *fixture) createBuckets(count int) (ids []string) {
+	for i := range count {
+		ids = append(ids, must.Return(f.admin.CreateBucket(f.Context(), fmt.Sprint("bucket-", i)))(f).ID)
+	}
+	return ids
+}
+
+// Reading, granting, creating and configuring the buckets each take longer than the minute that a reconcile has.
+func TestSlowPreparationContinuesInTheNextReconcile(t *testing.T) {
+	tier.FullOnly(t)
+	const count = 16
+	ctx := t.Context()
+	f := startWithBuckets(t)
+	ids := f.createBuckets(count)
+	for i, id := range ids {
+		quotas := &adminapi.Quotas{MaxObjects: new(int64(i))}
+		must.Return(f.admin.UpdateBucket(ctx, id, adminapi.BucketUpdate{Quotas: quotas}))(f)
+	}
+	garage := &slowGarage{clock: f.clock, delay: 4 * time.Second, lacksPages: true, calls: map[string]int{}}
+	f.runController(f.controllerUser(), garage)
+
+	f.create(f.home, backup, "all", "scheduleName: nightly")
+	f.finishBackup("all")
+
+	calls, _ := garage.take()
+	f.Expect(calls["AllowBucketKey"]).To(gomega.Equal(count))
+	f.Expect(calls["GetBucketInfo"]).To(gomega.BeNumerically("<=", count+2), "also the destination, and the region")
+
+	for _, id := range ids {
+		f.Must(f.admin.DeleteBucket(ctx, id))
+	}
+	f.create(f.home, restore, "all", "scheduleName: nightly")
+	f.await(f.home, restore, "all", v1alpha1.ReasonCompleted)
+
+	calls, longest := garage.take()
+	f.Expect(longest).To(gomega.BeNumerically("<", time.Minute))
+	f.Expect(calls["AllowBucketKey"]).To(gomega.Equal(count))
+	for i := range count {
+		restored := must.Return(f.admin.GetBucketByAlias(ctx, fmt.Sprint("bucket-", i)))(f)
+		f.Expect(restored.Quotas.MaxObjects).To(gomega.HaveValue(gomega.BeEquivalentTo(i)))
+	}
+}
+
+func TestLaterBackupSendsNoRequestForEachBucket(t *testing.T) {
+	tier.FullOnly(t)
+	const count = keyplan.BucketsPerKey + 20
+	f := startWithBuckets(t)
+	f.createBuckets(count)
+	garage := &slowGarage{clock: f.clock, calls: map[string]int{}}
+	f.runController(f.controllerUser(), garage)
+	f.create(f.home, backup, "first", "scheduleName: nightly")
+	f.finishBackup("first")
+	garage.take()
+
+	work := f.holdBackup("second", "nightly")
+	f.finishBackup("second")
+
+	calls, _ := garage.take()
+	t.Logf("requests: %v", calls)
+	f.Expect(calls).To(gomega.HaveEach(gomega.BeNumerically("<", 10)))
+	f.Expect(f.backup(f.home, "second").Total.Items).To(gomega.BeEquivalentTo(count))
+	f.Expect(work.Garage).To(gomega.HaveLen(2))
+	f.awaitKeysRefused(work)
+
+	f.create(f.home, restore, "all", "scheduleName: nightly")
+	f.await(f.home, restore, "all", v1alpha1.ReasonCompleted)
+	f.Expect(f.restore(f.home, "all").Total.Items).To(gomega.BeEquivalentTo(count))
+	f.Expect(f.backupKeys()).To(gomega.HaveLen(2))
+}
+
+// Garage itself would stop the deletion as soon as the connection closes.
+func TestKeyDeletionOutlastsItsCaller(t *testing.T) {
+	tier.FullOnly(t)
+	f := startWithBuckets(t)
+	for _, id := range f.createBuckets(3) {
+		must.Return(f.admin.AllowBucketKey(t.Context(), adminapi.PermissionChange{
+			BucketID: id, KeyID: f.vault.AccessKey, Permissions: adminapi.Permissions{Read: true},
+		}))(f)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		WroteRequest: func(httptrace.WroteRequestInfo) { cancel() },
+	})
+
+	f.Expect(f.admin.DeleteKey(ctx, f.vault.AccessKey)).To(gomega.MatchError(context.Canceled))
+
+	f.Eventually(f.admin.ListKeys).WithArguments(t.Context()).Should(gomega.BeEmpty())
+}
