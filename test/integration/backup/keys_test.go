@@ -56,7 +56,7 @@ func (f *fixture) controllerUser() *rest.Config { return f.ChartUser("holdfast-b
 
 func (f *fixture) runController(user *rest.Config, garage http.RoundTripper) (stop func()) {
 	options := backupcontroller.ManagerOptions()
-	options.Namespaces = []string{f.home}
+	options.WatchNamespaces = []string{f.home}
 	return env.Run(f.TB, user, options, (&backupcontroller.Controller{
 		Agent: jobs.Agent{Image: "agent", Logs: f.kubelet.logs}, ResyncPeriod: resync, Registry: prometheus.NewRegistry(),
 		Clock: f.clock, ClusterID: must.Return(owner.ReadCluster(f.Context(), f.Client))(f), Transport: garage,
@@ -101,7 +101,7 @@ func (f *fixture) mostEntries() (most int) {
 		shortArray = 0x90
 		longArray  = 0xdc
 	)
-	data := must.Return(os.ReadFile(filepath.Join(f.garage.Dir, "meta", "db.lmdb", "data.mdb")))(f)
+	data := must.Return(os.ReadFile(filepath.Join(f.garage.MetadataDir, "db.lmdb", "data.mdb")))(f)
 	for _, match := range regexp.MustCompile(`authorized_keys..vals`).FindAllIndex(data, -1) {
 		header := data[match[1]:]
 		if header[0] == longArray {
