@@ -184,6 +184,7 @@ nav:
       - reference/backup-format.md
       - reference/backup-limits.md
       - reference/rook-limits.md
+      - reference/growth.md
       - reference/stability.md
       - reference/annotations.md
       - reference/waits.md
