@@ -18,7 +18,7 @@ var (
 	decisionPackages = regexp.MustCompile(
 		`^internal/(\w+/cluster|nats/(settled|replicas|grants|auth/revocation` +
 			`|jetstream/(config|discard|lifecycle|placement))|garage/emptying` +
-			`|rook/(replace|capacity|degraded|disks|rookapi)|kit/(autorecovery|fact)|backup/(retention|overwrite))/`,
+			`|rook/(replace|capacity|degraded|disks|rookapi)|kit/(autorecovery|fact)|backup/(retention|overwrite|keyplan))/`,
 	)
 	// wiringPackages includes the files that run in an init container.
 	wiringPackages = regexp.MustCompile(`/controller/|/storecheck/(disk|repair|trim)\.go`)

@@ -126,7 +126,9 @@ func (b *backup) begin(ctx context.Context) error {
 
 	for _, other := range list.Items {
 		isSibling := other.Spec == b.object.Spec && other.UID != b.object.UID
-		isRunning := other.DeletionTimestamp == nil && other.Status.StartedAt != nil && !other.Status.Phase.IsFinal()
+		// A deleted backup still revokes the keys that this one will use.
+		isGivenUp := other.DeletionTimestamp != nil && b.Clock.Since(other.DeletionTimestamp.Time) > sourcePatience
+		isRunning := !isGivenUp && other.Status.StartedAt != nil && !other.Status.Phase.IsFinal()
 		if isSibling && isRunning {
 			return resource.Blocked(gateQueue.Closed("Waiting for HoldfastBackup " + other.Name)).After(queuePoll)
 		}
@@ -354,8 +356,8 @@ func (b *backup) prune(ctx context.Context) error {
 
 	if copies := countCopies(result.Runs); copies > manyCopies {
 		b.Events.Warning(b.of, nil, "TooManyCopies", string(task.Prune), fmt.Sprintf("The destination has %d copies of "+
-			"streams and buckets, and every Job needs about 1 KiB of memory for each. Set or shorten spec.retention, or "+
-			"raise the memory in spec.job.resources", copies))
+			"streams and buckets, and every Job needs about 1 KiB of memory for each. Raise the memory in spec.job.resources, "+
+			"and then set or shorten spec.retention", copies))
 	}
 
 	b.object.Status.Inventory = inventory(result, policy)

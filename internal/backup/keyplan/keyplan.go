@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -22,6 +23,8 @@ const (
 	// BucketsPerKey bounds the record of a key. Garage decodes it for each request with the key and for each of its
 	// buckets in a reply, and rewrites it once for each bucket when it deletes the key.
 	BucketsPerKey = 200
+	// MaxTenantKeys bounds the keys that the schedules of one tenant leave in a cluster, whose list of keys all share.
+	MaxTenantKeys = 64
 )
 
 // ScheduleLabel returns the start of the names of a schedule's keys.
@@ -56,6 +59,8 @@ const (
 	Ignore Verdict = "Ignore"
 	Use    Verdict = "Use"
 	Delete Verdict = "Delete"
+	// Abandoned is the key of another schedule or Job that will not be used again.
+	Abandoned Verdict = "Abandoned"
 )
 
 // Judge returns the verdict on a key for a Job whose keys have the given name. isJournalled is true if the key is
@@ -65,7 +70,7 @@ func Judge(key adminapi.Key, name string, isJournalled bool, now time.Time) Verd
 	isExpired := !key.Expiration.IsZero() && key.Expiration.Before(now)
 	if key.Name != name {
 		if LabelOf(key) != "" && isExpired && age >= abandonedAfter {
-			return Delete
+			return Abandoned
 		}
 		return Ignore
 	}
@@ -76,6 +81,19 @@ func Judge(key adminapi.Key, name string, isJournalled bool, now time.Time) Verd
 		return Use
 	}
 	return Delete
+}
+
+// MayKeep reports whether a schedule's key can stay for its next backup, given the list of all keys. tenant is the
+// schedule's namespace, or "" if that is the cluster's own.
+func MayKeep(id, tenant string, listed []adminapi.Key) bool {
+	kept := 0
+	for _, key := range listed {
+		if strings.HasPrefix(LabelOf(key), ScheduleLabel(tenant, "")) {
+			kept++
+		}
+	}
+	canBeFound := slices.ContainsFunc(listed, func(key adminapi.Key) bool { return key.ID == id })
+	return canBeFound && kept <= MaxTenantKeys
 }
 
 // A Share is one key with the IDs of the buckets that it gives access to. A zero Key has yet to be created.

@@ -35,8 +35,8 @@ func TestJudge(t *testing.T) {
 		"of another source":        {name: Name(label, "uid", "garage/other"), expiry: past, want: Ignore},
 		"of another schedule":      {name: other, age: 31*day - time.Second, expiry: past, want: Ignore},
 		"forged into the journal":  {name: other, expiry: past, isJournalled: true, want: Ignore},
-		"abandoned by a schedule":  {name: other, age: 31 * day, expiry: past, want: Delete},
-		"abandoned by a Job":       {name: ofJob, age: 31 * day, expiry: past, want: Delete},
+		"abandoned by a schedule":  {name: other, age: 31 * day, expiry: past, want: Abandoned},
+		"abandoned by a Job":       {name: ofJob, age: 31 * day, expiry: past, want: Abandoned},
 		"in use by a long Job":     {name: other, age: 31 * day, expiry: future, want: Ignore},
 		"made permanent by hand":   {name: other, age: 31 * day, want: Ignore},
 		"imitated by a GarageKey":  {name: own + " [holdfast a b]", age: 31 * day, expiry: past, want: Ignore},
@@ -53,6 +53,28 @@ func TestLabelIsReadFromTheName(t *testing.T) {
 	want := JobLabel("shop", "restore-1")
 	if got := LabelOf(adminapi.Key{Name: Name(want, "uid", "garage/main")}); got != want {
 		t.Errorf("LabelOf() = %q, want %q", got, want)
+	}
+}
+
+func TestMayKeep(t *testing.T) {
+	for scenario, c := range map[string]struct {
+		id, tenant string
+		keys       int
+		want       bool
+	}{
+		"at the limit":                {id: "0", tenant: "shop", keys: MaxTenantKeys, want: true},
+		"above the limit":             {id: "0", tenant: "shop", keys: MaxTenantKeys + 1},
+		"another tenant is above it":  {id: "0", tenant: "sho", keys: MaxTenantKeys + 1, want: true},
+		"the cluster's own namespace": {id: "0", keys: MaxTenantKeys + 1, want: true},
+		"the list lacks the key":      {id: "1", keys: 1},
+	} {
+		var listed []adminapi.Key
+		for i := range c.keys {
+			listed = append(listed, adminapi.Key{ID: strconv.Itoa(i), Name: Name(ScheduleLabel("shop", "a"), "uid", "")})
+		}
+		if got := MayKeep(c.id, c.tenant, listed); got != c.want {
+			t.Errorf("%s: MayKeep() = %t, want %t", scenario, got, c.want)
+		}
 	}
 }
 

@@ -83,11 +83,12 @@ func (c *Cluster) describe(ctx context.Context, buckets []adminapi.Bucket, to ta
 	return lists.Map(buckets, func(bucket adminapi.Bucket) description { return known[scope+bucket.ID] }), nil
 }
 
-// A describer reads pages of buckets until one fails, as all do before Garage 2.5, and then single buckets.
+// A describer reads pages of buckets until one has few that are selected, or fails as all do before Garage 2.5.
+// It then reads single buckets.
 type describer struct {
-	garage        *adminapi.Client
-	to            task.Destination
-	hasPageFailed bool
+	garage      *adminapi.Client
+	to          task.Destination
+	readsSingly bool
 }
 
 // next describes at least the first of the buckets, which are sorted by their IDs.
@@ -95,16 +96,16 @@ func (d *describer) next(ctx context.Context, buckets []adminapi.Bucket) (read [
 	ctx, lease := memlimit.Open(ctx)
 	defer lease.Release()
 
-	if !d.hasPageFailed && len(buckets) >= minPaged {
+	if !d.readsSingly && len(buckets) >= minPaged {
 		limited, cancel := context.WithTimeout(ctx, stepsTime/2) // the rest is for single buckets
 		defer cancel()
-		page, err := d.garage.ListBucketsInfo(limited, buckets[0].ID, bucketsPerPage)
-		d.hasPageFailed = err != nil
+		page, _ := d.garage.ListBucketsInfo(limited, buckets[0].ID, bucketsPerPage) // it is empty after an error
 		for _, observed := range page {
 			if i := len(read); i < len(buckets) && buckets[i].ID == observed.ID {
 				read = append(read, descriptionOf(buckets[i], observed, d.to))
 			}
 		}
+		d.readsSingly = len(read) < minPaged
 	}
 	if len(read) > 0 {
 		return read, nil

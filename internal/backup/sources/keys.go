@@ -2,28 +2,34 @@ package sources
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
+	"time"
 
+	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // The sizes of a Garage key's ID and secret, before they are encoded in hexadecimal.
 const (
 	keyIDBytes     = 12
 	keySecretBytes = 32
+)
+
+const (
+	// parallelKeys is the number of concurrent requests about keys. For each reply, Garage reads the key's buckets from
+	// its peers, one after another.
+	parallelKeys = 16
+	// maxSwept bounds the abandoned keys that one backup deletes.
+	maxSwept = 16
 )
 
 // ScheduleKeys lets the current Job of a backup read the buckets, with the keys of the schedule that has the UID.
@@ -82,29 +88,36 @@ func (c *Cluster) issue(
 		}
 	}
 
-	var issued []task.Garage
-	for _, share := range shares {
-		if len(share.Buckets) == 0 {
-			continue
-		}
-		login, err := c.activate(ctx, share.Key)
-		if err != nil {
-			return nil, err
-		}
-		targets := lists.Map(bucketsOf(share), func(bucket Bucket) task.Target { return bucket.Target })
-		issued = append(issued, task.Garage{Source: source, S3: login, Buckets: targets})
+	shares = slices.DeleteFunc(shares, func(share keyplan.Share) bool { return len(share.Buckets) == 0 })
+	region, err := c.access.Pool.Region(ctx, c.Target, c.garage)
+	if err != nil {
+		return nil, err
 	}
-	return issued, nil
+	if err := c.activate(ctx, shares); err != nil {
+		return nil, err
+	}
+	return lists.Map(shares, func(share keyplan.Share) task.Garage {
+		login := task.S3{Endpoint: c.Target.S3, Region: region, AccessKeyID: share.Key.ID, SecretAccessKey: share.Key.Secret}
+		targets := lists.Map(bucketsOf(share), func(bucket Bucket) task.Target { return bucket.Target })
+		return task.Garage{Source: source, S3: login, Buckets: targets}
+	}), nil
+}
+
+// forEachKey calls request concurrently with each index below count, and returns the first error.
+func forEachKey(count int, request func(i int) error) error {
+	var group errgroup.Group
+	group.SetLimit(parallelKeys)
+	for i := range count {
+		group.Go(func() error { return request(i) })
+	}
+	return group.Wait()
 }
 
 // collectKeys returns the keys with the name that the current Job can use, and deletes those that no Job can.
 func (c *Cluster) collectKeys(ctx context.Context, name string) ([]adminapi.Key, error) {
 	a := c.access
 	listed, err := c.garage.ListKeys(ctx)
-	if adminapi.IsTooLarge(err) { // tenants can cause that, so it must not stop a backup
-		a.Events.Warning(a.Owner, nil, "KeysNotChecked", "Sync",
-			"The list of keys is too large to find those of earlier Jobs")
-	} else if err != nil {
+	if adminapi.IgnoreTooLarge(err) != nil { // tenants can make the list too large, which must not stop a backup
 		return nil, err
 	}
 
@@ -121,24 +134,48 @@ func (c *Cluster) collectKeys(ctx context.Context, name string) ([]adminapi.Key,
 		case keyplan.Use:
 			ids = append(ids, key.ID)
 		case keyplan.Delete:
-			if err := c.once("delete "+key.ID, func() error { return c.retire(ctx, key) }); err != nil {
-				return nil, err
-			}
+			err = c.once("delete "+key.ID, func() error { return c.retire(ctx, key) })
+		case keyplan.Abandoned:
+			err = c.sweep(ctx, key)
 		case keyplan.Ignore:
 		}
-	}
-
-	var keys []adminapi.Key
-	for _, id := range lists.Unique(ids) {
-		key, err := c.garage.GetKey(ctx, id)
-		if adminapi.IgnoreNotFound(err) != nil {
+		if err != nil {
 			return nil, err
 		}
-		if key.Name == name { // the journal may have been edited
-			keys = append(keys, key)
-		}
 	}
-	return keys, nil
+	return c.readKeys(ctx, lists.Unique(ids), name)
+}
+
+// readKeys returns the keys that have the name. It removes those from the journal whose creation has failed.
+func (c *Cluster) readKeys(ctx context.Context, ids []string, name string) ([]adminapi.Key, error) {
+	keys := make([]adminapi.Key, len(ids))
+	err := forEachKey(len(ids), func(i int) (err error) {
+		keys[i], err = c.garage.GetKey(ctx, ids[i])
+		return adminapi.IgnoreNotFound(err)
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	status := c.access.Status
+	status.Credentials = slices.DeleteFunc(status.Credentials, func(credential v1alpha1.Credential) bool {
+		i := slices.Index(ids, credential.ID)
+		return i >= 0 && keys[i].ID == "" && keyOf(credential.Source) == c.Name
+	})
+	return lists.Filter(keys, func(key adminapi.Key) bool { return key.Name == name }), nil
+}
+
+// sweep tries to delete an abandoned key. That never fails a backup, and never delays a restore.
+func (c *Cluster) sweep(ctx context.Context, key adminapi.Key) error {
+	made := c.access.progress()
+	if c.access.Kind != v1alpha1.KindBackup || made.swept == maxSwept {
+		return nil
+	}
+	return c.once("delete "+key.ID, func() error {
+		made.swept++
+		_ = c.garage.DeleteKey(ctx, key.ID) // the key has expired, and the next backup tries again
+		return nil
+	})
 }
 
 // retire expires a key and tries to delete it. The next Job repeats a deletion that fails.
@@ -158,22 +195,20 @@ func (c *Cluster) expire(ctx context.Context, key adminapi.Key) error {
 	return adminapi.IgnoreTooLarge(err)
 }
 
-// ensureKey creates the key if it is zero. It journals the key, and gives it an expiry, before it has any permission.
-func (c *Cluster) ensureKey(ctx context.Context, key *adminapi.Key, name string) (err error) {
-	if key.ID == "" {
-		if err := c.access.checkJournalRoom(); err != nil {
-			return err
-		}
-		secret := managed.RandomHex(keySecretBytes)
-		*key, err = c.garage.ImportKey(ctx, "GK"+managed.RandomHex(keyIDBytes), secret, name)
-		if err != nil {
-			return err
-		}
-		key.Secret = secret
+// ensureKey journals the key, and creates it if it is zero. A new key is expired before it gets any permission.
+func (c *Cluster) ensureKey(ctx context.Context, key *adminapi.Key, name string) error {
+	isNew := key.ID == ""
+	if isNew {
+		*key = adminapi.Key{ID: "GK" + managed.RandomHex(keyIDBytes), Secret: managed.RandomHex(keySecretBytes)}
 	}
-
 	if _, err := c.access.journal(ctx, v1alpha1.TemporaryKey, c.Name, key.ID); err != nil {
 		return err
+	}
+
+	if isNew {
+		if _, err := c.garage.ImportKey(ctx, key.ID, key.Secret, name); err != nil {
+			return err
+		}
 	}
 	if key.Expiration.IsZero() {
 		return c.expire(ctx, *key)
@@ -227,84 +262,22 @@ func sendEach[T any](
 	return nil
 }
 
-// activate makes the key valid until the time in the journal.
-func (c *Cluster) activate(ctx context.Context, key adminapi.Key) (task.S3, error) {
-	region, err := c.access.Pool.Region(ctx, c.Target, c.garage)
-	if err != nil {
-		return task.S3{}, err
-	}
-	expiry, err := c.access.journal(ctx, v1alpha1.TemporaryKey, c.Name, key.ID)
-	if err == nil && !key.Expiration.Equal(expiry) {
-		_, err = c.garage.UpdateKey(ctx, key.ID, adminapi.KeyUpdate{Expiration: expiry, Deny: key.Permissions})
-	}
-	return task.S3{Endpoint: c.Target.S3, Region: region, AccessKeyID: key.ID, SecretAccessKey: key.Secret}, err
-}
-
-// revokeKey needs no grant.
-func (a Access) revokeKey(ctx context.Context, credential v1alpha1.Credential) (err error) {
-	c := &Cluster{Name: keyOf(credential.Source), access: a}
-	c.Target, err = connect.Find(ctx, a.Live, c.Name)
-	if errors.Is(err, connect.ErrClusterGone) {
-		return nil // if its servers still run, the key expires
-	}
-	if err == nil {
-		c.garage, err = a.Pool.Connect(ctx, c.Target.Cluster)
-	}
-	if err == nil {
-		err = c.revoke(ctx, credential)
-	}
-	return c.explain(adminapi.IgnoreNotFound(err))
-}
-
-// revoke expires a key, which takes one write however many buckets it has. It then deletes the key, unless a later
-// backup can use it.
-func (c *Cluster) revoke(ctx context.Context, credential v1alpha1.Credential) error {
-	key, err := c.garage.GetKey(ctx, credential.ID)
-	if err != nil {
-		return err
-	}
-	label, isReused := c.access.keyLabel(credential.Job)
-	if keyplan.LabelOf(key) != label { // the journal may have been restored or edited
-		return nil
-	}
-
-	isWithdrawn := resource.ReasonOf(c.access.authorizeKey(ctx, c.Name)) == v1alpha1.ReasonReferenceNotPermitted
-	isKept := isReused && !isWithdrawn
-	if isKept && c.access.isLentAgain(ctx, key, credential) {
-		return nil
-	}
-	if err := c.expire(ctx, key); err != nil {
-		return err
-	}
-	if !isKept {
-		return c.garage.DeleteKey(ctx, key.ID)
-	}
-
-	// While a bucket has another alias, a client that deletes it only removes its own.
-	for _, alias := range aliasesOf(key) {
-		_, err := c.garage.RemoveBucketAlias(ctx, alias)
-		isLastAlias := errors.Is(err, adminapi.ErrInvalidRequest)
-		if !isLastAlias && adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)) != nil {
+// activate makes the keys valid until the times in the journal.
+func (c *Cluster) activate(ctx context.Context, shares []keyplan.Share) (err error) {
+	expiries := make([]time.Time, len(shares))
+	for i, share := range shares {
+		expiries[i], err = c.access.journal(ctx, v1alpha1.TemporaryKey, c.Name, share.Key.ID)
+		if err != nil {
 			return err
 		}
 	}
-	return nil
-}
 
-// isLentAgain reports whether another running backup Job has the key in its journal, and will therefore revoke it. A
-// revocation can be repeated after the next Job has begun. If the backups cannot be read, the key is revoked.
-func (a Access) isLentAgain(ctx context.Context, key adminapi.Key, revoked v1alpha1.Credential) bool {
-	if revoked.ExpiresAt != nil && key.Expiration.Equal(revoked.ExpiresAt.Time) {
-		return false
-	}
-
-	var list v1alpha1.HoldfastBackupList
-	_ = a.Client.List(ctx, &list, client.InNamespace(a.Owner.GetNamespace()), client.UnsafeDisableDeepCopy)
-	return slices.ContainsFunc(list.Items, func(other v1alpha1.HoldfastBackup) bool {
-		job := other.Status.Job.Name
-		hasKey := slices.ContainsFunc(other.Status.Credentials, func(credential v1alpha1.Credential) bool {
-			return credential.ID == key.ID && credential.Job == job
-		})
-		return hasKey && job != revoked.Job && other.DeletionTimestamp == nil
+	return forEachKey(len(shares), func(i int) error {
+		key := shares[i].Key
+		if key.Expiration.Equal(expiries[i]) {
+			return nil
+		}
+		_, err := c.garage.UpdateKey(ctx, key.ID, adminapi.KeyUpdate{Expiration: expiries[i], Deny: key.Permissions})
+		return err
 	})
 }

@@ -45,6 +45,8 @@ type Preparation struct {
 type progress struct {
 	began time.Time
 	steps int64
+	// swept counts the attempts to delete an abandoned key.
+	swept int
 	// described has the buckets that were read, and done the steps of once.
 	described map[string]description
 	done      map[string]bool

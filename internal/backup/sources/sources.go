@@ -4,8 +4,8 @@
 //
 // # Crash safety
 //
-// A credential is journalled in the status before it gives any access, and leaves the journal after it is revoked. If
-// the status is lost, a key expires. A NatsUser would be renewed, so it names its owner, and the next login in its
+// A credential is journalled in the status before it is created or reused, and leaves the journal after it is revoked.
+// If the status is lost, a key expires. A NatsUser would be renewed, so it names its owner, and the next login in its
 // namespace deletes it once that owner is gone.
 package sources
 
@@ -186,8 +186,9 @@ func (a Access) journal(
 	})
 	if i < 0 {
 		i = len(a.Status.Credentials)
-		if err := a.checkJournalRoom(); err != nil {
-			return time.Time{}, err
+		if i == v1alpha1.MaxCredentials {
+			return time.Time{}, Invalid("Split them between several schedules",
+				"One Job can use at most %d sources, and every %d buckets count as one", i, keyplan.BucketsPerKey)
 		}
 
 		a.Status.Credentials = append(a.Status.Credentials, entry)
@@ -201,14 +202,6 @@ func (a Access) journal(
 		stored.ExpiresAt = new(metav1.NewTime(needed.Add(ExpiryMargin).Truncate(time.Second)))
 	}
 	return stored.ExpiresAt.Time, a.SaveStatus(ctx)
-}
-
-func (a Access) checkJournalRoom() error {
-	if len(a.Status.Credentials) < v1alpha1.MaxCredentials {
-		return nil
-	}
-	return Invalid("Split them between several schedules", "One Job can use at most %d sources, and every %d buckets "+
-		"count as one", v1alpha1.MaxCredentials, keyplan.BucketsPerKey)
 }
 
 // Recheck returns a problem if a grant that the current Job depends on was withdrawn. It skips a grant that it cannot

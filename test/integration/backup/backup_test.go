@@ -77,6 +77,7 @@ func TestBackupAndRestore(t *testing.T) {
 		{name: "a bucket of another cluster is left out", run: (*fixture).expectBucketOfOtherCluster, fullOnly: true},
 		{name: "a restore stays within the grant", run: (*fixture).expectRestoreLimits, fullOnly: true},
 		{name: "a tenant cannot obstruct a revocation", run: (*fixture).expectObstruction, fullOnly: true},
+		{name: "a tenant leaves a bounded number of keys", run: (*fixture).expectBoundedTenantKeys, fullOnly: true},
 		{name: "hanging handles delay no revocation", run: (*fixture).expectHangingHandles, fullOnly: true},
 		{name: "removing the finalizer keeps no credentials", run: (*fixture).expectRemovedFinalizer, fullOnly: true},
 		{name: "a bucket is not restored into another tenant's", run: (*fixture).expectTakenName, fullOnly: true},

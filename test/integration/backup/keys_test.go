@@ -191,6 +191,25 @@ func TestScheduleKeyIsNotShared(t *testing.T) {
 	f.finishBackup("later")
 }
 
+// expectBoundedTenantKeys starts with the keys that a tenant leaves by creating and deleting schedules.
+func (f *fixture) expectBoundedTenantKeys() {
+	tenant, cluster := f.tenant()
+	for i := range keyplan.MaxTenantKeys {
+		name := keyplan.Name(keyplan.ScheduleLabel(tenant, "deleted"), fmt.Sprint(i), "")
+		must.Return(f.admin.ImportKey(f.Context(), fmt.Sprintf("GK%024d", i), fmt.Sprintf("%064d", i), name))(f)
+	}
+	f.create(tenant, "GarageBucket", "churned", "%s", cluster)
+	f.await(tenant, "GarageBucket", "churned", "True")
+	f.create(tenant, schedule, "own", f.destination(tenant)+", sources: {garage: [{%s}]}", cluster)
+
+	work := f.heldTask(task.Backup, func() { f.create(tenant, backup, "own", "scheduleName: own") })
+	f.kubelet.decide(f.TB, nil)
+	f.await(tenant, backup, "own", v1alpha1.ReasonCompleted)
+
+	f.Expect(f.admin.GetKey(f.Context(), work.Garage[0].S3.AccessKeyID)).Error().
+		To(gomega.MatchError(adminapi.ErrNoSuchKey))
+}
+
 func TestRepeatedRevocationLeavesTheNextJobItsKey(t *testing.T) {
 	tier.FullOnly(t)
 	f := startWithBuckets(t, "photos")
