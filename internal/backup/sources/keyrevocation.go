@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"golang.org/x/sync/singleflight"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -35,7 +36,7 @@ func (a Access) revokeKey(ctx context.Context, credential v1alpha1.Credential) (
 // revoke expires a key, which takes one write however many buckets it has. It then deletes the key, unless a later
 // backup can use it.
 func (c *Cluster) revoke(ctx context.Context, credential v1alpha1.Credential) error {
-	key, err := c.garage.GetKey(ctx, credential.ID)
+	key, err := c.findKey(ctx, credential.ID)
 	if err != nil {
 		return err
 	}
@@ -48,13 +49,46 @@ func (c *Cluster) revoke(ctx context.Context, credential v1alpha1.Credential) er
 	if isNeeded && c.access.isLentAgain(ctx, key, credential) {
 		return nil
 	}
-	if err := c.expire(ctx, key); err != nil {
+	key, err = c.expire(ctx, key.ID)
+	if err != nil {
 		return err
 	}
 	if isNeeded {
 		return c.keep(ctx, key)
 	}
-	return c.garage.DeleteKey(ctx, key.ID)
+	return c.deleteKey(ctx, key.ID)
+}
+
+// findKey returns at least the key's name and expiry. It prefers the list, for which Garage reads no buckets, but does
+// not depend on it, because tenants can make it long.
+func (c *Cluster) findKey(ctx context.Context, id string) (adminapi.Key, error) {
+	limited, cancel := context.WithTimeout(ctx, revokeTimeout/4)
+	defer cancel()
+	listed, _ := c.garage.ListKeys(limited)
+	if i := slices.IndexFunc(listed, func(key adminapi.Key) bool { return key.ID == id }); i >= 0 {
+		return listed[i], nil
+	}
+	return c.garage.GetKey(ctx, id)
+}
+
+// deletions has the deletion of a key that is under way in each cluster.
+var deletions singleflight.Group
+
+// deleteKey deletes one key of a cluster at a time, because all other changes of permissions and aliases queue behind
+// each deletion. If the context ends first, that is no failure of the member.
+func (c *Cluster) deleteKey(ctx context.Context, id string) error {
+	request := func() (any, error) { return id, c.garage.DeleteKey(context.WithoutCancel(ctx), id) }
+	for ctx.Err() == nil {
+		ended := deletions.DoChan(string(c.Target.Cluster.UID), request)
+		select {
+		case result := <-ended:
+			if result.Val == id {
+				return result.Err
+			}
+		case <-ctx.Done():
+		}
+	}
+	return fmt.Errorf("the expired key %s is still being deleted: %w", id, ctx.Err())
 }
 
 // canBackUpAgain reports whether the backup's schedule and its grant still exist, as far as is known.
@@ -80,7 +114,7 @@ func (c *Cluster) keep(ctx context.Context, key adminapi.Key) error {
 		c.access.Events.Warning(c.access.Owner, nil, "KeyNotReused", "Revoke", fmt.Sprintf("GarageCluster %s has too "+
 			"many keys to list, or over %d of this namespace's schedules. Every backup therefore needs a new key, which "+
 			"slows its buckets over time. Delete unused keys, or use fewer schedules", c.Name, keyplan.MaxTenantKeys))
-		return c.garage.DeleteKey(ctx, key.ID)
+		return c.deleteKey(ctx, key.ID)
 	}
 
 	// While a bucket has another alias, a client that deletes it only removes its own.

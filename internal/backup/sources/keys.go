@@ -173,26 +173,27 @@ func (c *Cluster) sweep(ctx context.Context, key adminapi.Key) error {
 	}
 	return c.once("delete "+key.ID, func() error {
 		made.swept++
-		_ = c.garage.DeleteKey(ctx, key.ID) // the key has expired, and the next backup tries again
+		_ = c.deleteKey(ctx, key.ID) // the key has expired, and the next backup tries again
 		return nil
 	})
 }
 
 // retire expires a key and tries to delete it. The next Job repeats a deletion that fails.
 func (c *Cluster) retire(ctx context.Context, key adminapi.Key) error {
-	if err := c.expire(ctx, key); err != nil {
+	if _, err := c.expire(ctx, key.ID); err != nil {
 		return adminapi.IgnoreNotFound(err)
 	}
-	if err := c.garage.DeleteKey(ctx, key.ID); err != nil {
+	if err := c.deleteKey(ctx, key.ID); err != nil {
 		c.access.warnOfExpired(key.ID, err)
 	}
 	return nil
 }
 
 // expire always writes, because the member that reported the key may have missed its activation.
-func (c *Cluster) expire(ctx context.Context, key adminapi.Key) error {
-	_, err := c.garage.UpdateKey(ctx, key.ID, adminapi.KeyUpdate{Expiration: policy.LongAgo})
-	return adminapi.IgnoreTooLarge(err)
+func (c *Cluster) expire(ctx context.Context, id string) (adminapi.Key, error) {
+	key, err := c.garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: policy.LongAgo})
+	key.ID = id // also if the reply is too large
+	return key, adminapi.IgnoreTooLarge(err)
 }
 
 // ensureKey journals the key, and creates it if it is zero. A new key is expired before it gets any permission.
@@ -211,7 +212,8 @@ func (c *Cluster) ensureKey(ctx context.Context, key *adminapi.Key, name string)
 		}
 	}
 	if key.Expiration.IsZero() {
-		return c.expire(ctx, *key)
+		_, err := c.expire(ctx, key.ID)
+		return err
 	}
 	return nil
 }

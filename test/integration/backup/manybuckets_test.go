@@ -9,6 +9,7 @@ import (
 	"net/http/httptrace"
 	"path"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,6 +29,10 @@ type slowGarage struct {
 	// lacksPages makes ListBucketsInfo an unknown endpoint, as it is before Garage 2.5.
 	lacksPages bool
 
+	// deleting is locked during DeleteKey.
+	deleting                sync.Mutex
+	hasOverlappingDeletions atomic.Bool
+
 	mu    sync.Mutex
 	calls map[string]int
 	// streak counts the requests since the last list of buckets, with which each reconcile begins.
@@ -46,6 +51,13 @@ func (g *slowGarage) RoundTrip(r *http.Request) (*http.Response, error) {
 	g.longestStreak = max(g.longestStreak, g.streak)
 	g.mu.Unlock()
 
+	if endpoint == "DeleteKey" {
+		if isFirst := g.deleting.TryLock(); isFirst {
+			defer g.deleting.Unlock()
+		} else {
+			g.hasOverlappingDeletions.Store(true)
+		}
+	}
 	if endpoint == "ListBucketsInfo" && g.lacksPages {
 		r = r.Clone(r.Context())
 		r.URL.Path += "Unknown"
@@ -130,6 +142,7 @@ func TestLaterBackupSendsNoRequestForEachBucket(t *testing.T) {
 	f.await(f.home, restore, "all", v1alpha1.ReasonCompleted)
 	f.Expect(f.restore(f.home, "all").Total.Items).To(gomega.BeEquivalentTo(count))
 	f.Expect(f.backupKeys()).To(gomega.HaveLen(2))
+	f.Expect(garage.hasOverlappingDeletions.Load()).To(gomega.BeFalse())
 }
 
 // Garage itself would stop the deletion as soon as the connection closes.
