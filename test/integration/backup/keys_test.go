@@ -137,7 +137,7 @@ func TestScheduleKeyWorksOnlyDuringItsJobs(t *testing.T) {
 	key := first.Garage[0]
 	f.Expect(bucketOf(key, "private").Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("private"))
 	f.finishBackup("first")
-	f.Expect(bucketOf(key, "photos").Get(ctx, f.garage, "a")).Error().To(forbidden, "between Jobs")
+	f.Expect(bucketOf(key, "photos").List(ctx, f.garage)).Error().To(forbidden, "between Jobs")
 
 	f.exclude("private")
 	must.Return(f.admin.AllowBucketKey(ctx, adminapi.PermissionChange{
@@ -148,7 +148,7 @@ func TestScheduleKeyWorksOnlyDuringItsJobs(t *testing.T) {
 	f.Expect(f.holdBackup("second", "nightly").Garage[0].S3).To(gomega.Equal(key.S3))
 	f.Expect(bucketOf(key, "photos").Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("photos"))
 	f.Expect(bucketOf(key, "photos").Put(ctx, f.garage, "b", nil)).To(forbidden, "a permission added by hand")
-	f.Expect(bucketOf(key, "private").Get(ctx, f.garage, "a")).Error().To(forbidden, "a deselected bucket")
+	f.Expect(bucketOf(key, "private").List(ctx, f.garage)).Error().To(forbidden, "a deselected bucket")
 	f.finishBackup("second")
 
 	f.clock.skew.Add(int64(keyplan.Lifetime))
