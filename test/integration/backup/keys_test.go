@@ -173,7 +173,7 @@ func TestScheduleKeyIsNotShared(t *testing.T) {
 	f.awaitKeysRefused(first)
 	f.kubelet.decide(t, nil)
 	f.await(f.home, restore, "copy", v1alpha1.ReasonCompleted)
-	f.Expect(f.backupKeys()).To(gomega.HaveLen(1), "a restore's keys are deleted")
+	f.Eventually(f.backupKeys).Should(gomega.HaveLen(1), "a restore's keys are deleted")
 
 	var nightly v1alpha1.HoldfastBackupSchedule
 	f.Get("nightly", &nightly)

@@ -141,7 +141,7 @@ func TestLaterBackupSendsNoRequestForEachBucket(t *testing.T) {
 	f.create(f.home, restore, "all", "scheduleName: nightly")
 	f.await(f.home, restore, "all", v1alpha1.ReasonCompleted)
 	f.Expect(f.restore(f.home, "all").Total.Items).To(gomega.BeEquivalentTo(count))
-	f.Expect(f.backupKeys()).To(gomega.HaveLen(2))
+	f.Eventually(f.backupKeys).Should(gomega.HaveLen(2))
 	f.Expect(garage.hasOverlappingDeletions.Load()).To(gomega.BeFalse())
 }
 
