@@ -332,6 +332,12 @@ spec:
                 description: exporter configures the Prometheus exporter sidecar,
                   which is enabled by default.
                 properties:
+                  consumerMetrics:
+                    description: |-
+                      consumerMetrics adds series for each JetStream consumer, such as jetstream_consumer_num_pending. Defaults to
+                      false, because thousands of consumers need more than the default resources. The MonitoringReady condition warns
+                      of that. Changing it restarts the servers one at a time.
+                    type: boolean
                   enabled:
                     description: |-
                       enabled adds the exporter container and its metrics port. Defaults to true. Changing it restarts the servers one
@@ -514,7 +520,7 @@ spec:
                     type: object
                   resources:
                     description: |-
-                      resources replaces the exporter's default requests (10m CPU, 32Mi memory) and limits (100m CPU, 128Mi memory).
+                      resources replaces the exporter's default requests (10m CPU, 32Mi memory) and limits (500m CPU, 256Mi memory).
                       Changing it restarts the servers one at a time.
                     properties:
                       claims:
@@ -4551,6 +4557,55 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              partialScans:
+                description: |-
+                  partialScans lists the servers whose last verification found all but a few streams intact, so that those do not
+                  affect the others in a removal. This field is internal.
+                items:
+                  description: PartialScan describes a verification that found no
+                    damage, but could not judge some streams.
+                  properties:
+                    name:
+                      description: name is the name of the server.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    unverified:
+                      description: unverified lists those streams.
+                      items:
+                        description: GroupReference identifies a stream or a consumer.
+                          Without a stream, it means the meta group.
+                        properties:
+                          account:
+                            description: account is the account's public key, or its
+                              name if no NATS operator signed it.
+                            maxLength: 255
+                            minLength: 1
+                            type: string
+                          consumer:
+                            description: consumer is the name of the consumer.
+                            maxLength: 255
+                            minLength: 1
+                            type: string
+                          stream:
+                            description: stream is the name of the stream.
+                            maxLength: 255
+                            minLength: 1
+                            type: string
+                        type: object
+                      maxItems: 64
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: atomic
+                  required:
+                  - name
+                  - unverified
+                  type: object
+                maxItems: 320
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               readyReplicas:
                 description: readyReplicas is the number of servers that are ready.
                 format: int32

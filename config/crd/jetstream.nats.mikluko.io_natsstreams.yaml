@@ -238,8 +238,9 @@ spec:
                   rule: type(self) == int || !(self.endsWith('B') || self.endsWith('b')
                     || self.endsWith('K'))
               maxConsumers:
-                description: maxConsumers limits the number of consumers. Defaults
-                  to -1, which sets no limit on the stream.
+                description: |-
+                  maxConsumers limits the number of consumers. Defaults to -1, which leaves that to the account. If the account has
+                  no limit either, nats-server 2.15 and later allow 1,000 by default.
                 format: int64
                 minimum: -1
                 type: integer

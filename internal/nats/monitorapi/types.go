@@ -75,6 +75,8 @@ type Jsz struct {
 	HAAssets    int64 `json:"ha_assets,omitempty"`
 	GroupLimits struct {
 		MaxHAAssets int64 `json:"max_ha_assets,omitempty"`
+		// DefaultMaxConsumers limits the consumers of a stream if neither it nor its account has a limit.
+		DefaultMaxConsumers int `json:"default_max_consumers,omitempty"`
 	} `json:"limits,omitzero"`
 }
 

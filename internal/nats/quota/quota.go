@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -104,6 +105,10 @@ func Condition(noun string, usages []Usage, isWarning bool) metav1.Condition {
 }
 
 func (u Usage) advise(noun string) string {
+	if u.Field == fieldDefaultConsumers {
+		return u.Describe("The "+noun) + ", unless the servers override that default. " +
+			"Delete consumers, or set a higher limit of consumers on the stream or its account."
+	}
 	if u.OfAccount {
 		return fmt.Sprintf("%s. %s, or raise that limit.", u.Describe("The account"), u.relief)
 	}
@@ -169,8 +174,8 @@ func Distinct(replicas []Stream) []Stream {
 // A Tier has the limits of an account for one replica count, or for all. A limit that is not positive is no quota.
 type Tier struct {
 	// Replicas is 0 for an account without tiers. Only then does each replica count against the limits.
-	Replicas                       int64
-	MaxMemory, MaxDisk, MaxStreams int64
+	Replicas                                     int64
+	MaxMemory, MaxDisk, MaxStreams, MaxConsumers int64
 	// Memory and Disk are the bytes of all replicas.
 	Memory, Disk int64
 }
@@ -248,4 +253,28 @@ func Connections(open, limit int64) Usage {
 		Field: "connections", OfAccount: true, used: float64(open), limit: float64(limit),
 		refused: "new connections", relief: "Close connections",
 	}
+}
+
+// fieldDefaultConsumers is the server's setting for streams that have no limit of consumers, in accounts without one.
+const fieldDefaultConsumers = "default_max_consumers"
+
+// DefaultConsumers returns the quota of such a stream. Unlike a limit that a user has chosen, it is watched. The limit
+// must be positive.
+func DefaultConsumers(consumers, limit int64) Usage {
+	return Usage{Field: fieldDefaultConsumers, used: float64(consumers), limit: float64(limit), refused: "new consumers"}
+}
+
+// PresumedUsages returns DefaultConsumers for a client, which cannot read the servers' setting. It returns nothing
+// for a stream that is far below the built-in value, or that has passed it.
+func (s Stream) PresumedUsages(tier Tier, serverVersion string) []Usage {
+	const builtInLimit = 1000
+	running, err := version.ParseGeneric(serverVersion)
+	hasDefault := err == nil && running.AtLeast(version.MajorMinor(2, 15))
+
+	isReplaced := s.MaxConsumers > 0 || tier.MaxConsumers > 0
+	isWithinReach := s.Consumers >= builtInLimit/2 && s.Consumers <= builtInLimit
+	if !hasDefault || isReplaced || !isWithinReach {
+		return nil
+	}
+	return []Usage{DefaultConsumers(s.Consumers, builtInLimit)}
 }

@@ -68,6 +68,8 @@ type ServerFacts struct {
 	AccountsRevision string
 	// Streams lists the streams with a replica on this server.
 	Streams []StoredStream
+	// Consumers counts the consumers on this server.
+	Consumers ConsumerCounts
 	// Limited has the accounts with a storage limit for all tiers, by ID, and their replicas on this server.
 	Limited map[string]LimitedAccount
 	// Remotes is the number of other servers of the cluster that the process has routes to.

@@ -146,7 +146,7 @@ func (r reader) query(ctx context.Context, target Target) (Answer, error) {
 		Zone:                 zoneOf(varz.Tags),
 	}}
 	if r.jetstream {
-		if err := r.readJetStream(ctx, target.At, &answer); err != nil {
+		if err := r.readJetStream(ctx, target, &answer); err != nil {
 			return Answer{}, err
 		}
 	}
@@ -154,13 +154,13 @@ func (r reader) query(ctx context.Context, target Target) (Answer, error) {
 }
 
 // readJetStream adds a server's groups and health to its answer.
-func (r reader) readJetStream(ctx context.Context, at string, into *Answer) error {
+func (r reader) readJetStream(ctx context.Context, target Target, into *Answer) error {
 	var checks monitorapi.Healthz
 	var unchecked error
 	if r.health != nil {
-		checks, unchecked = r.health.Healthz(ctx, at)
+		checks, unchecked = r.health.Healthz(ctx, target.At)
 	}
-	if err := r.readGroups(ctx, at, into); err != nil {
+	if err := r.readGroups(ctx, target, into); err != nil {
 		return err
 	}
 	into.Health = summarizeHealth(checks, unchecked, into.Reports)
@@ -175,7 +175,8 @@ var (
 
 // readGroups reads all pages of a server's groups. Inconsistent pages are an error, because an account that moved
 // between pages could be missed.
-func (r reader) readGroups(ctx context.Context, at string, into *Answer) error {
+func (r reader) readGroups(ctx context.Context, target Target, into *Answer) error {
+	at := target.At
 	var total int
 	var last string // the previous account ID; accounts are sorted by ID
 	for offset := 0; offset == 0 || offset < total; offset += r.page {
@@ -193,6 +194,7 @@ func (r reader) readGroups(ctx context.Context, at string, into *Answer) error {
 			into.UniqueTag = page.Config.UniqueTag
 			into.Memory = Store{Used: int64(page.Memory), Reserved: int64(page.ReservedMemory), Limit: page.Config.MaxMemory}
 			into.File = Store{Used: int64(page.Storage), Reserved: int64(page.ReservedStorage), Limit: page.Config.MaxStorage}
+			into.Consumers.DefaultLimit = page.GroupLimits.DefaultMaxConsumers
 			into.addMeta(page.Meta)
 		}
 
@@ -205,6 +207,7 @@ func (r reader) readGroups(ctx context.Context, at string, into *Answer) error {
 			}
 			last = account.ID
 			into.addAccount(account)
+			into.countConsumers(target.Name, account)
 		}
 	}
 

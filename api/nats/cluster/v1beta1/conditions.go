@@ -25,7 +25,7 @@ const (
 	ConditionGatewaysConnected = "GatewaysConnected"
 	// ConditionLeafnodesConnected reports whether every server is connected to every leaf remote.
 	ConditionLeafnodesConnected = "LeafnodesConnected"
-	// ConditionMonitoringReady reports whether the requested PodMonitor exists.
+	// ConditionMonitoringReady reports whether the requested PodMonitor exists, and warns of an overloaded exporter.
 	ConditionMonitoringReady = "MonitoringReady"
 	// ConditionCARotation reports that the servers are moving to a new route or gateway CA. It is absent otherwise.
 	ConditionCARotation = "CARotation"
@@ -171,6 +171,8 @@ const (
 	ReasonLimitExceedsCapacity = "LimitExceedsCapacity"
 	// ReasonAccountAlmostFull (True) means that an account of spec.staticAuth is at or near its storage limit.
 	ReasonAccountAlmostFull = "AccountAlmostFull"
+	// ReasonConsumerLimitNear (True) means that a stream is at or near the servers' default limit of consumers.
+	ReasonConsumerLimitNear = "ConsumerLimitNear"
 )
 
 // Reasons for the Deleting condition. ObservationFailed (True) is also used, when the controller cannot check for
@@ -204,6 +206,8 @@ const (
 	ReasonPodMonitorApplied = "PodMonitorApplied"
 	// ReasonPodMonitorUnavailable (False) means that the PodMonitor CRD is not installed.
 	ReasonPodMonitorUnavailable = "PodMonitorUnavailable"
+	// ReasonExporterTooSmall (False) means that a server's streams and consumers are outgrowing its exporter's limits.
+	ReasonExporterTooSmall = "ExporterTooSmall"
 )
 
 // Reasons for the CARotation condition.

@@ -80,6 +80,13 @@ type NatsClusterStatus struct {
 	// This field is internal.
 	// +optional
 	RemovalScans RemovalScans `json:"removalScans,omitzero"`
+	// partialScans lists the servers whose last verification found all but a few streams intact, so that those do not
+	// affect the others in a removal. This field is internal.
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=320
+	PartialScans []PartialScan `json:"partialScans,omitempty"`
 	// examination is the running scan of all replicas of damaged or suspected streams.
 	// This field is internal.
 	// +optional
@@ -347,6 +354,24 @@ type RemovalScans struct {
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=320
 	Servers []RemovalScan `json:"servers,omitempty"`
+}
+
+// MaxUnverifiedStreams limits the streams of a PartialScan. A verification that leaves more counts for no stream.
+const MaxUnverifiedStreams = 64
+
+// PartialScan describes a verification that found no damage, but could not judge some streams.
+type PartialScan struct {
+	// name is the name of the server.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Name string `json:"name,omitempty"`
+	// unverified lists those streams.
+	// +required
+	// +listType=atomic
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=64
+	Unverified []GroupReference `json:"unverified,omitempty"`
 }
 
 // RemovalScan requests the verification of one server.

@@ -450,6 +450,11 @@ type Exporter struct {
 	// at a time.
 	// +optional
 	Enabled *bool `json:"enabled,omitempty"`
+	// consumerMetrics adds series for each JetStream consumer, such as jetstream_consumer_num_pending. Defaults to
+	// false, because thousands of consumers need more than the default resources. The MonitoringReady condition warns
+	// of that. Changing it restarts the servers one at a time.
+	// +optional
+	ConsumerMetrics *bool `json:"consumerMetrics,omitempty"`
 	// image overrides the exporter image. Unset fields use the controller's defaults, but the default digest applies
 	// only if no field is set. Changing it restarts the servers one at a time.
 	// +optional
@@ -460,7 +465,7 @@ type Exporter struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
 	From []networkingv1.NetworkPolicyPeer `json:"from,omitempty"`
-	// resources replaces the exporter's default requests (10m CPU, 32Mi memory) and limits (100m CPU, 128Mi memory).
+	// resources replaces the exporter's default requests (10m CPU, 32Mi memory) and limits (500m CPU, 256Mi memory).
 	// Changing it restarts the servers one at a time.
 	// +optional
 	Resources *corev1.ResourceRequirements `json:"resources,omitempty"`

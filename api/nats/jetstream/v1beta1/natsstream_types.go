@@ -82,7 +82,8 @@ type StreamConfig struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="(self == 'WorkQueue') == (oldSelf == 'WorkQueue')",message="retention cannot change to or from WorkQueue"
 	Retention RetentionPolicy `json:"retention,omitempty" nats:"retention"`
-	// maxConsumers limits the number of consumers. Defaults to -1, which sets no limit on the stream.
+	// maxConsumers limits the number of consumers. Defaults to -1, which leaves that to the account. If the account has
+	// no limit either, nats-server 2.15 and later allow 1,000 by default.
 	// +optional
 	// +kubebuilder:validation:Minimum=-1
 	MaxConsumers *int64 `json:"maxConsumers,omitempty" nats:"max_consumers"`

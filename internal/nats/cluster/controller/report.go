@@ -47,6 +47,7 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 			v1beta1.ReasonNeededForQuorum, v1beta1.ReasonEncryptionKeyChanged,
 			v1beta1.ReasonAwaitingConfirmation, v1beta1.ReasonNoEffect, v1beta1.ReasonZoneUnknown,
 			v1beta1.ReasonAccountInUse, v1beta1.ReasonAccountsNotLoaded, v1beta1.ReasonAccountAlmostFull,
+			v1beta1.ReasonExporterTooSmall, v1beta1.ReasonConsumerLimitNear,
 		},
 	},
 }

@@ -3,6 +3,8 @@ package render
 import (
 	"cmp"
 	"fmt"
+	"math"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
@@ -14,6 +16,7 @@ import (
 // exporter is the resolved configuration of the Prometheus exporter sidecar.
 type exporter struct {
 	enabled   bool
+	consumers bool
 	image     string
 	resources corev1.ResourceRequirements
 }
@@ -38,21 +41,33 @@ func exporterOf(spec v1beta1.Exporter, defaults ExporterDefaults) (exporter, err
 	}
 
 	return exporter{
-		enabled: true,
-		image:   imageRef(image.Repository, image.Tag, image.Digest),
+		enabled:   true,
+		consumers: ptr.Deref(spec.ConsumerMetrics, false),
+		image:     imageRef(image.Repository, image.Tag, image.Digest),
 		resources: ptr.Deref(spec.Resources, corev1.ResourceRequirements{
 			Requests: podspec.Resources("10m", "32Mi"),
-			Limits:   podspec.Resources("100m", "128Mi"),
+			Limits:   podspec.Resources("500m", "256Mi"),
 		}),
 	}, nil
 }
 
+// The exporter's arguments for JetStream series down to each stream, or to each consumer.
+const (
+	exportStreams   = "-jsz=streams"
+	exportConsumers = "-jsz=all"
+)
+
 func exporterContainer(e exporter) corev1.Container {
+	detail := exportStreams
+	if e.consumers {
+		detail = exportConsumers
+	}
+
 	return corev1.Container{
 		Name:  containerExporter,
 		Image: e.image,
 		Args: []string{
-			"-connz", "-routez", "-subz", "-varz", "-healthz", "-jsz=all",
+			"-connz", "-routez", "-subz", "-varz", "-healthz", detail,
 			fmt.Sprintf("-port=%d", portMetrics),
 			fmt.Sprintf("http://localhost:%d", PortMonitor),
 		},
@@ -60,4 +75,34 @@ func exporterContainer(e exporter) corev1.Container {
 		Resources:       e.resources,
 		SecurityContext: podspec.Restricted(),
 	}
+}
+
+// What the exporter needs, with a reserve. An object is a stream or a consumer that has its own series.
+const (
+	exporterBaseBytes = 32 << 20
+	// exporterBytesPerObject allows for two scrapes at a time, as from a pair of Prometheus servers.
+	exporterBytesPerObject = 80 << 10
+	// exporterObjectsPerMillicore keeps those within Prometheus's default timeout of 10 seconds.
+	exporterObjectsPerMillicore = 6
+)
+
+// ExporterLoad returns the number of streams and consumers that the Pod's exporter reports, and the number that its
+// limits are meant for. A Pod without the exporter, or without limits for it, has the largest capacity.
+func ExporterLoad(pod corev1.PodSpec, streams, consumers int) (objects, capacity int64) {
+	container := podspec.Container(pod.Containers, containerExporter)
+	switch {
+	case slices.Contains(container.Args, exportConsumers):
+		objects = int64(streams + consumers)
+	case slices.Contains(container.Args, exportStreams):
+		objects = int64(streams)
+	}
+
+	capacity = math.MaxInt32
+	if memory := container.Resources.Limits.Memory(); !memory.IsZero() {
+		capacity = min(capacity, max(memory.Value()-exporterBaseBytes, 0)/exporterBytesPerObject)
+	}
+	if cpu := container.Resources.Limits.Cpu(); !cpu.IsZero() {
+		capacity = min(capacity, cpu.MilliValue()*exporterObjectsPerMillicore)
+	}
+	return objects, capacity
 }

@@ -25,10 +25,11 @@ func Ignored(cluster *v1beta1.NatsCluster) []string {
 	exporter := spec.Exporter
 	routes := spec.Routes.TLS
 	add(!defaultTrue(exporter.Enabled), "the exporter is disabled", map[string]bool{
-		"exporter.image":      exporter.Image != v1beta1.ExporterImage{},
-		"exporter.from":       len(exporter.From) > 0,
-		"exporter.resources":  exporter.Resources != nil,
-		"exporter.podMonitor": exporter.PodMonitor != nil,
+		"exporter.consumerMetrics": exporter.ConsumerMetrics != nil,
+		"exporter.image":           exporter.Image != v1beta1.ExporterImage{},
+		"exporter.from":            len(exporter.From) > 0,
+		"exporter.resources":       exporter.Resources != nil,
+		"exporter.podMonitor":      exporter.PodMonitor != nil,
 	})
 	add(!defaultTrue(spec.Monitor.NetworkPolicy), "without the NetworkPolicy the port is open to every peer",
 		map[string]bool{

@@ -32,6 +32,7 @@ func fillReplicaStatus(r Report, next *v1beta1.NatsClusterStatus) {
 	}
 	if r.Verification != nil {
 		next.Verification = r.Verification.Status
+		next.PartialScans = r.Verification.Partial
 		next.Examination = r.Verification.Examination
 	}
 }

@@ -36,8 +36,8 @@ func fillOptionalStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Cond
 		conditions = append(conditions, connected)
 	}
 
-	if r.PodMonitor != nil {
-		conditions = append(conditions, *r.PodMonitor)
+	if monitored := monitoring(r); monitored != nil {
+		conditions = append(conditions, *monitored)
 	}
 	next.Inventory = ptr.Deref(r.Inventory, next.Inventory)
 	return conditions

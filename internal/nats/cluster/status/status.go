@@ -168,7 +168,11 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	wanted = slices.Concat(wanted, agreement(r), colocation(r, servers), notices(r, next.Waits), suspension(r))
 
 	previous := meta.FindStatusCondition(next.Conditions, v1beta1.ConditionStoragePressure)
-	if pressure := storage.Pressure(servers, r.Settled, previous); pressure != nil {
+	pressure := storage.Pressure(servers, r.Settled, previous)
+	if pressure == nil {
+		pressure = storage.ConsumerPressure(r.Cluster, r.Settled, previous)
+	}
+	if pressure != nil {
 		wanted = append(wanted, *pressure)
 	}
 	if w := r.Deletion.Wait; w.Blocks() { // with the remedies from the start, since the deletion may be a mistake
@@ -386,6 +390,9 @@ func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
 	poll := r.operationsPoll(resync, now)
 	if r.Verification != nil && r.Verification.Poll > 0 {
 		poll = min(poll, r.Verification.Poll)
+	}
+	if !r.isUrgent() {
+		poll = r.paced(poll)
 	}
 	if r.Recovery != nil && r.Recovery.Poll > 0 {
 		poll = min(poll, r.Recovery.Poll)

@@ -55,11 +55,12 @@ func readTiers(ctx context.Context, api jsapi.Transport) (tiers []quota.Tier) {
 	tierOf := func(replicas int64) quota.Tier {
 		usage := account.UsageFor(replicas)
 		return quota.Tier{
-			Replicas:  replicas,
-			MaxMemory: usage.Limits.MaxMemory,
-			MaxDisk:   usage.Limits.MaxStorage,
-			Memory:    usage.Memory,
-			Disk:      usage.Storage,
+			Replicas:     replicas,
+			MaxMemory:    usage.Limits.MaxMemory,
+			MaxDisk:      usage.Limits.MaxStorage,
+			MaxConsumers: usage.Limits.MaxConsumers,
+			Memory:       usage.Memory,
+			Disk:         usage.Storage,
 		}
 	}
 	if !account.HasTiers() {
@@ -103,7 +104,8 @@ func (s *session) readAccount(ctx context.Context) {
 func (s *session) usages() []quota.Usage {
 	stream := s.seen.quota
 	tier := lists.FirstOrZero(s.memo.tiers, func(t quota.Tier) bool { return t.Covers(stream) })
-	return append(stream.Usages(), tier.StorageUsages(stream)...)
+	presumed := stream.PresumedUsages(tier, s.conn.ConnectedServerVersion())
+	return slices.Concat(stream.Usages(), presumed, tier.StorageUsages(stream))
 }
 
 // canFillSoon reports whether a quota of the observed stream should not wait for the next resync period.

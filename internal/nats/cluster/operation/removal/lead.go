@@ -75,7 +75,7 @@ func (in Input) streamsToLead(server observe.Server) []settled.Group {
 	need := verify.BeforeRemoval(in.Cluster.Status, in.Settled, server.Name)
 	return slices.DeleteFunc(in.followedStreams(server.Name), func(id settled.Group) bool {
 		group := in.Settled.Replicas[id]
-		return need.IsMetFor(group) && !group.On(server.Name).CanHideMissingFile()
+		return need.IsMetFor(id, group) && !group.On(server.Name).CanHideMissingFile()
 	})
 }
 

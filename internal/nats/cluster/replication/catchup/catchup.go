@@ -149,7 +149,8 @@ func sources(cluster *v1beta1.NatsCluster, verdict settled.Verdict, c settled.Co
 	// The replica that is dropped after the copy may have messages that only a verification would miss in the others.
 	group := verdict.Replicas[c.Group]
 	if len(group.Replicas) > group.Size {
-		return lists.Filter(allowed, verify.DuringEvacuation(cluster.Status, verdict).IsIntact)
+		need := verify.DuringEvacuation(cluster.Status, verdict)
+		return lists.Filter(allowed, func(server string) bool { return need.IsIntact(server, c.Group) })
 	}
 	return allowed
 }

@@ -85,7 +85,7 @@ func (a Actor) followAwaited(
 	for i, server := range servers {
 		done += states[i].Done
 		total += states[i].Total
-		r.follow(now.Sub(starts[server.Name]))
+		r.follow(now.Sub(starts[server.Name]), states[i].Progress)
 
 		if canFinish(snap, server.Name, states[i]) {
 			r.Status = verification.Start(r.Status, server.Name, starts[server.Name])

@@ -78,7 +78,7 @@ func (a Actor) examine(ctx context.Context, snap observe.Snapshot, r *Result) {
 		return
 	}
 
-	r.follow(now.Sub(e.StartedAt.Time))
+	r.follow(now.Sub(e.StartedAt.Time), scrub.Progress{})
 	if e.hasEnded() {
 		r.Damage = e.conclude(snap, r.Damage)
 	} else {

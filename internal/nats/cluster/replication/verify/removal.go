@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/common"
@@ -22,12 +23,15 @@ type Need struct {
 	scans      []v1beta1.RemovalScan
 	evacuation time.Time
 	status     verification.Status
+	partial    []v1beta1.PartialScan
 	damage     []v1beta1.DamagedStream
 }
 
 // BeforeRemoval returns the need of a server's removal. A lost server lists no streams, and so needs nothing.
 func BeforeRemoval(status v1beta1.NatsClusterStatus, verdict settled.Verdict, leaving string) Need {
-	n := Need{leaving: leaving, status: status.Verification, damage: status.DamagedStreams}
+	n := Need{
+		leaving: leaving, status: status.Verification, partial: currentPartialScans(status), damage: status.DamagedStreams,
+	}
 	if status.RemovalScans.Leaving == leaving {
 		n.scans = status.RemovalScans.Servers
 	}
@@ -74,14 +78,25 @@ func (n Need) Pending(servers observe.Servers) []string {
 	})
 }
 
-// IsMetFor reports whether all servers that keep a replica of a stream have been found intact.
-func (n Need) IsMetFor(g replicas.Group) bool {
-	return lists.All(g.Replicas, func(r replicas.Replica) bool { return r.Server == n.leaving || n.IsIntact(r.Server) })
+// IsMetFor reports whether all replicas of a stream that stay have been found intact.
+func (n Need) IsMetFor(stream settled.Group, g replicas.Group) bool {
+	return lists.All(g.Replicas, func(r replicas.Replica) bool {
+		return r.Server == n.leaving || n.IsIntact(r.Server, stream)
+	})
 }
 
-// IsIntact reports whether a verification that counts for the removal has found the server intact.
-func (n Need) IsIntact(server string) bool {
-	return !n.LacksResult(server) && verification.Of(n.status, server).Result == common.Verified
+// IsIntact reports whether a verification that counts for the removal has found the server's replica of a stream
+// intact. For a consumer, it judges the consumer's stream.
+func (n Need) IsIntact(server string, group settled.Group) bool {
+	if n.LacksResult(server) {
+		return false
+	}
+
+	scan, isPartial := lists.Lookup(n.partial, func(s v1beta1.PartialScan) bool { return s.Name == server })
+	if isPartial {
+		return !slices.Contains(scan.Unverified, settled.Group{Account: group.Account, Stream: group.Stream})
+	}
+	return verification.Of(n.status, server).Result == common.Verified
 }
 
 // LacksResult reports whether the server has no verification that counts for the removal.

@@ -32,7 +32,9 @@ const (
 	// MaxAge is how long a result may wait to be collected, or to be used by a removal.
 	MaxAge = 6 * time.Hour
 	// shortScan is how long a scan is polled rapidly.
-	shortScan = time.Minute
+	shortScan = 10 * time.Second
+	// overtimeShare of its age is the least that a scan is expected to need yet, since it can wait or read again.
+	overtimeShare = 0.25
 )
 
 // Memory is kept between the reconciles of a cluster. Losing it only delays a result.
@@ -64,6 +66,8 @@ type Result struct {
 	Status      verification.Status
 	Examination v1beta1.Examination
 	Damage      []v1beta1.DamagedStream
+	// Partial is the next status.partialScans.
+	Partial []v1beta1.PartialScan
 	// Verified and Examined measure the running verification and examination, for the operations that wait for them.
 	Verified, Examined wait.Measure
 	// ExaminedShare says roughly how much the examination has read, or is "". It changes only a few times in each.
@@ -74,17 +78,28 @@ type Result struct {
 
 func (r *Result) pollWithin(delay time.Duration) { r.Poll = min(cmp.Or(r.Poll, delay), delay) }
 
-// follow asks for the next poll of a scan of the given age.
-func (r *Result) follow(age time.Duration) {
+// follow asks for the next poll of a scan of the given age. A reconcile reads every Raft group, so a long scan gets
+// none for its progress, which the regular ones record. It gets one when it is expected to end.
+func (r *Result) follow(age time.Duration, progress scrub.Progress) {
+	r.pollWithin(untilNextPoll(age, progress))
+}
+
+func untilNextPoll(age time.Duration, progress scrub.Progress) time.Duration {
 	if age < shortScan {
-		r.pollWithin(step.WhenBusy)
+		return step.WhenBusy
 	}
-	r.pollWithin(step.WhenUnsettled)
+
+	left := overtimeShare * float64(age)
+	if progress.Done > 0 && progress.Done < progress.Total {
+		unread := float64(progress.Total-progress.Done) / float64(progress.Done)
+		left = max(left, min(unread, 1)*float64(age)) // an early estimate is too high, because of the time to start
+	}
+	return max(time.Duration(min(left, float64(step.WhenSettled))), step.WhenBusy)
 }
 
 // Run starts and follows scans. damage has the entries that the counts lead to.
 func (a Actor) Run(ctx context.Context, snap observe.Snapshot, damage []v1beta1.DamagedStream) Result {
-	result := Result{Damage: damage}
+	result := Result{Damage: damage, Partial: currentPartialScans(snap.Cluster.Status)}
 	if snap.Cluster.Spec.JetStream != nil {
 		a.collectFindings(ctx, snap, &result)
 		a.verify(ctx, snap, &result)

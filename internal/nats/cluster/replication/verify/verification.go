@@ -51,10 +51,10 @@ func (a Actor) verify(ctx context.Context, snap observe.Snapshot, r *Result) {
 		return
 	}
 
-	r.follow(in.Now.Sub(running.StartedAt.Time))
 	server := snap.Known().Get(running.Member)
 	if a.whyUnavailable(snap.Cluster, server) != "" {
 		r.Status = verification.Abandon(r.Status)
+		r.pollWithin(step.WhenBusy)
 		a.stop(ctx, server, agent.Verification)
 		return
 	}
@@ -62,11 +62,13 @@ func (a Actor) verify(ctx context.Context, snap observe.Snapshot, r *Result) {
 	rate := observe.Servers{server}.ScanRate(snap.Cluster, server.Name)
 	request := verificationRequest(server, running.StartedAt.Time, rate)
 	state := a.ensure(ctx, snap, server.Name, agent.Verification, request)
+	r.follow(in.Now.Sub(running.StartedAt.Time), state.Progress)
 	r.Status = verification.Progress(r.Status, state.Done, state.Total)
 	r.Verified = measure(snap, request.ID, state.Done, state.Total, server.Name)
 	r.Verified.Timer = lastResult(r.Status) // a series of short scans advances too
 	if canFinish(snap, server.Name, state) {
 		a.finish(snap, r, state, in.Now)
+		r.pollWithin(step.WhenBusy) // the next server can be due
 	}
 }
 
@@ -123,6 +125,8 @@ func (a Actor) finish(snap observe.Snapshot, r *Result, state agent.State, now t
 		record.Message = msgfmt.Truncate(message, maxMessage)
 		record.RetryAt.Time = record.VerifiedAt.Add(period)
 	}
+
+	r.Partial = withPartialScan(r.Partial, server, result, state.Report)
 
 	emit := a.Events.Warning
 	if result == common.Verified {
