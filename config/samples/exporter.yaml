@@ -1,4 +1,4 @@
-# An exporter from a private registry, with more memory and access for Prometheus in another namespace.
+# An exporter from a private registry, with series for each consumer and access for Prometheus in another namespace.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:
@@ -7,6 +7,7 @@ spec:
   version: 2.15.4
   replicas: 3
   exporter:
+    consumerMetrics: true
     image:
       repository: registry.example.com/natsio/prometheus-nats-exporter
       tag: 0.17.3
@@ -19,4 +20,4 @@ spec:
         cpu: 20m
         memory: 64Mi
       limits:
-        memory: 256Mi
+        memory: 512Mi

@@ -105,6 +105,25 @@ var goals = map[string]float64{
 	"BackupBucket/large verify-MiB":          256,
 	"BackupBucket/large restore-MiB":         256,
 
+	"Large/nats oom-kills":         0,
+	"Large/nats no-endpoint-s":     0,
+	"Large/nats false-alarms":      0,
+	"Large/nats lost":              0,
+	"Large/nats failed-scrapes":    0,
+	"Large/nats scrape/timeout":    0.5,
+	"Large/nats cpu/bare":          1.05,
+	"Large/nats rollout/servers":   1.5,
+	"Large/nats copy/stock":        2,
+	"Large/nats put/stock":         3,
+	"Large/garage oom-kills":       0,
+	"Large/garage no-endpoint-s":   0,
+	"Large/garage false-alarms":    0,
+	"Large/garage lost":            0,
+	"Large/garage failed-scrapes":  0,
+	"Large/garage scrape/timeout":  0.5,
+	"Large/garage cpu/bare":        1.05,
+	"Large/garage rollout/servers": 1.5,
+
 	"NATSScrub time/read":      2,
 	"NATSScrub heap-MiB":       64,
 	"NATSScrub publish-loss-%": 10,
@@ -114,8 +133,8 @@ var goals = map[string]float64{
 	"NATSRepair healthy-s":            210,
 }
 
-// onKubelets is the name prefix of the benchmarks in test/e2e, which start a local Kubernetes cluster.
-const onKubelets = "Kubelets"
+// onKubelets matches the names of the benchmarks in test/e2e, which start a local Kubernetes cluster.
+var onKubelets = regexp.MustCompile(`^(Kubelets|Large)/`)
 
 // benchCommand runs the benchmarks and prints one metric per line. A missed goal is not an error, because timings
 // depend on the host.
@@ -136,9 +155,9 @@ func benchCommand(ctx context.Context, r *repo, args []string) error {
 	begin := time.Now()
 	left := maps.Clone(goals)
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
-		r.printf("skipping the %s benchmarks, which need root on Linux", onKubelets)
+		r.printf("skipping the Kubelets and Large benchmarks, which need root on Linux")
 		packages = slices.DeleteFunc(packages, func(at string) bool { return strings.HasPrefix(at, "test/e2e/") })
-		maps.DeleteFunc(left, func(name string, _ float64) bool { return strings.HasPrefix(name, onKubelets) })
+		maps.DeleteFunc(left, func(name string, _ float64) bool { return onKubelets.MatchString(name) })
 	}
 	for _, at := range packages {
 		if err := r.bench(ctx, at, *pattern, env, left); err != nil {

@@ -125,3 +125,22 @@ func TestWarningEndsWellBelowItsStart(t *testing.T) {
 	gomega.NewWithT(t).Expect(statuses).To(gomega.Equal(
 		[]metav1.ConditionStatus{"True", "False", "False", "False", "True", "True"}))
 }
+
+func TestDefaultLimitOfConsumersIsPresumed(t *testing.T) {
+	for name, c := range map[string]struct {
+		stream        Stream
+		tier          Tier
+		version, want string
+	}{
+		"few":             {stream: Stream{Consumers: 10}, version: "2.15.4", want: "^$"},
+		"near":            {stream: Stream{Consumers: 900, MaxConsumers: -1}, version: "2.15.4", want: "^QuotaNearlyReached"},
+		"reached":         {stream: Stream{Consumers: 1000}, version: "2.15.4", want: "^QuotaReached.*refuses new consumers"},
+		"passed":          {stream: Stream{Consumers: 1001}, version: "2.15.4", want: "^$"},
+		"older server":    {stream: Stream{Consumers: 1000}, version: "2.14.1", want: "^$"},
+		"own limit":       {stream: Stream{Consumers: 1000, MaxConsumers: 5000}, version: "2.15.4", want: "^$"},
+		"account's limit": {stream: Stream{Consumers: 1000}, tier: Tier{MaxConsumers: 5000}, version: "2.15.4", want: "^$"},
+	} {
+		got := verdict(c.stream.PresumedUsages(c.tier, c.version))
+		gomega.NewWithT(t).Expect(got).To(gomega.MatchRegexp(c.want), name)
+	}
+}

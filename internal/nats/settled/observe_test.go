@@ -162,6 +162,7 @@ func TestObserveMapsReplies(t *testing.T) {
 			Progress: []StreamProgress{
 				{Group: Group{Account: "AKEY", Stream: "ALONE"}, StreamState: monitorapi.StreamState{Messages: 7}},
 			},
+			Consumers: ConsumerCounts{Replicas: 2},
 			Streams: []StoredStream{
 				{Account: "AKEY", Name: "ORDERS", Replicas: 3}, {Account: "AKEY", Name: "ALONE", Replicas: 1},
 			},

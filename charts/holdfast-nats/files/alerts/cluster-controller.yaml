@@ -60,6 +60,14 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} may run out of JetStream storage.
+- alert: NatsSizeLimitNear
+  expr: |
+    max by (kind, namespace, name) (nats_operator_condition{reason=~"ConsumerLimitNear|ExporterTooSmall"})
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: >-
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} is outgrowing its exporter or a limit of consumers.
 - alert: NatsLinkDown
   expr: |
     max by (kind, namespace, name) (nats_operator_condition{type=~"(Gateways|Leafnodes)Connected", status="False"})

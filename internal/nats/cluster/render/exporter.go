@@ -79,7 +79,7 @@ func exporterContainer(e exporter) corev1.Container {
 
 // What the exporter needs, with a reserve. An object is a stream or a consumer that has its own series.
 const (
-	exporterBaseBytes = 32 << 20
+	exporterBaseBytes = 20 << 20
 	// exporterBytesPerObject allows for two scrapes at a time, as from a pair of Prometheus servers.
 	exporterBytesPerObject = 80 << 10
 	// exporterObjectsPerMillicore keeps those within Prometheus's default timeout of 10 seconds.

@@ -100,6 +100,21 @@ tests:
           - {labels: '{alertname="NatsStreamAlmostFull", name="a"}', value: 1}
           - {labels: '{alertname="NatsAccountAlmostFull", name="b"}', value: 1}
 
+  - name: NATS sizes
+    input_series:
+      - series: nats_operator_condition{name="ok", type="MonitoringReady", status="True", reason="PodMonitorApplied"}
+        values: 1+0x5
+      - series: nats_operator_condition{name="a", type="MonitoringReady", status="False", reason="ExporterTooSmall"}
+        values: 1+0x5
+      - series: nats_operator_condition{name="b", type="StoragePressure", status="True", reason="ConsumerLimitNear"}
+        values: 1+0x5
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="NatsSizeLimitNear", name="a"}', value: 1}
+          - {labels: '{alertname="NatsSizeLimitNear", name="b"}', value: 1}
+
   - name: NATS conditions
     interval: 1m
     input_series:

@@ -163,3 +163,24 @@ func TestReplicasAreVerifiedAfterTheRemovalBegins(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheLeaderOfAnUnverifiedStreamMoves(t *testing.T) {
+	queue := settled.Group{Stream: "QUEUE"}
+	followed := replicas.Group{Leader: "q-0", Replicas: []replicas.Replica{
+		{Server: "q-3", State: replicas.Current, Contents: replicas.Sample(1, 1, 1)}, {Server: "q-0"},
+	}}
+	in := given()
+	in.Settled.Servers["q-3"] = settled.ServerFacts{Streams: []settled.StoredStream{{Name: "QUEUE"}, {Name: "OTHER"}}}
+	in.Settled.Replicas = map[settled.Group]replicas.Group{queue: followed, {Stream: "OTHER"}: followed}
+
+	status := &in.Cluster.Status
+	status.Removals = []v1beta1.RemovalStatus{{Name: "q-3", Phase: v1beta1.RemovalEvacuating, Since: metav1.Unix(10, 0)}}
+	status.Verification.Members = []common.MemberVerification{
+		{Name: "q-0", Result: common.Unverified, StartedAt: new(metav1.Unix(11, 0))},
+	}
+	status.PartialScans = []v1beta1.PartialScan{{Name: "q-0", Unverified: []settled.Group{queue}}}
+
+	if got := in.leaderMoves(in.Servers[3]); !slices.Equal(got, []settled.Group{queue}) {
+		t.Errorf("leaderMoves = %v, want only %v", got, queue)
+	}
+}

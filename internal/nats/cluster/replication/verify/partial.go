@@ -10,6 +10,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
 )
 
+// maxListedReplicas bounds the entries of all servers together, and so the size of the status.
+const maxListedReplicas = 5 * v1beta1.MaxUnverifiedStreams
+
 // currentPartialScans omits the entries of servers that were removed, or whose result was reset with their storage.
 func currentPartialScans(status v1beta1.NatsClusterStatus) []v1beta1.PartialScan {
 	return lists.Filter(status.PartialScans, func(scan v1beta1.PartialScan) bool {
@@ -29,7 +32,13 @@ func withPartialScan(
 	streams := lists.Map(report.Streams, func(stream scrub.Stream) v1beta1.GroupReference {
 		return v1beta1.GroupReference{Account: stream.Account, Stream: stream.Name}
 	})
-	if len(streams) == 0 || len(streams) > v1beta1.MaxUnverifiedStreams || slices.ContainsFunc(streams, exceedsSchema) {
+	room := maxListedReplicas
+	for _, scan := range scans {
+		room -= len(scan.Unverified)
+	}
+
+	fits := len(streams) <= min(room, v1beta1.MaxUnverifiedStreams)
+	if len(streams) == 0 || !fits || slices.ContainsFunc(streams, exceedsSchema) {
 		return scans
 	}
 	return append(scans, v1beta1.PartialScan{Name: server, Unverified: streams})
