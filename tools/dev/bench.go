@@ -172,7 +172,7 @@ func benchCommand(ctx context.Context, r *repo, args []string) error {
 }
 
 // benchServers returns the servers for the benchmarks that match pattern. Only ImageChange needs an older Garage, and
-// only two benchmarks need the stock backup tools. Both take several minutes to compile.
+// only three benchmarks need the stock backup tools. Both take several minutes to compile.
 func benchServers(pattern string) servers {
 	s := sourceServers(true, "")
 	top, _, _ := strings.Cut(pattern, "/")
@@ -184,7 +184,7 @@ func benchServers(pattern string) servers {
 		s.garage = s.garage[len(s.garage)-1:]
 	}
 	s.rclone = selects("BackupStream") || selects("BackupBucket")
-	s.natsTools = s.rclone
+	s.natsTools = s.rclone || selects("Large")
 	return s
 }
 

@@ -40,7 +40,7 @@ type garageFixture struct {
 func measureGarage(b *testing.B) {
 	f := garageFixture{fixture: start(b, framework.Garage().WithDefaultImage(newToolbox(b)), subject{
 		cluster: &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: garageenv.Name}},
-		label:   v1beta2.LabelCluster, container: "garage", metricsPort: adminPort,
+		label:   v1beta2.LabelCluster, container: "garage", metricsPort: adminPort, series: "cluster_healthy",
 	})}
 	f.applySample("garage-quickstart.yaml")
 	must.Succeed(f, f.kubectl("wait garagecluster/garage garagekey/app --for=condition=Ready --timeout=10m"))

@@ -57,7 +57,8 @@ type subject struct {
 	cluster client.Object
 	// label has that name on its Pods, and container runs the server.
 	label, container string
-	metricsPort      string
+	// A scrape of metricsPort fails unless it has that series. An exporter omits what it could not read.
+	metricsPort, series string
 }
 
 // A fixture is a Kubernetes cluster with one system and the backup controller.

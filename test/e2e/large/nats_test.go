@@ -3,12 +3,14 @@
 package large_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -39,11 +41,12 @@ const (
 	jobsPerSecond = 10
 	valueBytes    = 40
 
-	busyBucket  = "KV_large"
-	workQueue   = "large-queue"
-	jobSubject  = "queue.job"
-	natsPort    = "4222"
-	replyWithin = time.Minute
+	busyBucket   = "KV_large"
+	workQueue    = "large-queue"
+	jobSubject   = "queue.job"
+	stuckSubject = "queue.stuck"
+	natsPort     = "4222"
+	replyWithin  = time.Minute
 )
 
 type natsFixture struct {
@@ -56,7 +59,7 @@ type natsFixture struct {
 func measureNATS(b *testing.B) {
 	f := &natsFixture{fixture: start(b, framework.NATS().With("jetstream"), subject{
 		cluster: &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "demo"}},
-		label:   v1beta1.LabelCluster, container: "nats", metricsPort: "7777",
+		label:   v1beta1.LabelCluster, container: "nats", metricsPort: "7777", series: "jetstream_server_total_streams",
 	})}
 	f.applySample("quickstart.yaml")
 	ready := must.Return(f.env.UntilCluster(f.ctx, time.Minute, namespace, "demo", "up to date", framework.UpToDate))(f)
@@ -178,7 +181,7 @@ func (f *natsFixture) fillQueue() error {
 	if err != nil {
 		return err
 	}
-	if _, err := f.js.Publish(f.ctx, "queue.stuck", nil); err != nil {
+	if _, err := f.js.Publish(f.ctx, stuckSubject, nil); err != nil {
 		return err
 	}
 	if err := f.publish(scaled(gaps), func(int) string { return jobSubject }); err != nil {
@@ -226,10 +229,7 @@ func (f *natsFixture) timePublish(subject string) time.Duration {
 
 // compareCopies backs up the busy bucket with the stock tool, and then with a Job, whose time includes its start.
 func (f *natsFixture) compareCopies() error {
-	program, err := f.env.Box.Program(f.ctx, "natscli", "nats")
-	if err != nil {
-		return err
-	}
+	program := cmp.Or(os.Getenv("HOLDFAST_NATS_CLI"), "nats")
 	stock := exec.CommandContext(f.ctx, program, "--server", f.forward(), "--timeout", replyWithin.String(),
 		"backup", "stream", busyBucket, filepath.Join(f.TempDir(), "stock"), "--no-progress")
 
@@ -250,7 +250,7 @@ func (f *natsFixture) compareCopies() error {
 		}
 		return isCopying
 	})
-	err = f.backUp("bucket", natsSource(busyBucket))
+	err := f.backUp("bucket", natsSource(busyBucket))
 	ourTime := stop()
 
 	f.report(stockTime.Seconds(), "stock-s")
@@ -306,6 +306,14 @@ func (f *natsFixture) deleteAndRestore() error {
 // checkContents returns an error unless the cluster has every key, and the small streams their messages and consumers.
 func (f *natsFixture) checkContents() error {
 	type contents struct{ keys, messages, consumers int }
+	queue, err := f.js.Stream(f.ctx, workQueue)
+	if err != nil {
+		return err
+	}
+	if _, err := queue.GetLastMsgForSubject(f.ctx, stuckSubject); err != nil {
+		return fmt.Errorf("read the stuck message: %w", err)
+	}
+
 	bucket, err := f.js.Stream(f.ctx, busyBucket)
 	if err != nil {
 		return err

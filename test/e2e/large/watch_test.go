@@ -3,6 +3,7 @@
 package large_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -165,21 +166,26 @@ func (w *watcher) scrape(pod corev1.Pod) (size int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	return w.send(request)
+
+	body, err := w.send(request)
+	if err == nil && !bytes.Contains(body, []byte(w.series)) {
+		err = fmt.Errorf("it has no series %s", w.series)
+	}
+	return int64(len(body)), err
 }
 
-// send returns the size of a successful response.
-func (f *fixture) send(request *http.Request) (size int64, err error) {
+// send returns the body of a successful response.
+func (f *fixture) send(request *http.Request) ([]byte, error) {
 	response, err := f.web.Do(request)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer response.Body.Close()
 
 	if response.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("%s returned %s", request.URL, response.Status)
+		return nil, fmt.Errorf("%s returned %s", request.URL, response.Status)
 	}
-	return io.Copy(io.Discard, response.Body)
+	return io.ReadAll(response.Body)
 }
 
 // sampleMemory covers the servers, their sidecars, the operators and the Jobs.

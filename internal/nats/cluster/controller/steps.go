@@ -149,6 +149,7 @@ func (r *reconciliation) syncBudget(ctx context.Context) outcome.Outcome {
 	budget, out := evictions.SyncBudget(ctx, r.env, r.snap, &r.memory.budget)
 	r.budget = budget
 	r.report.BudgetStale = budget.Stale
+	r.report.ToleratesLag = budget.ToleratesLag
 	return out
 }
 

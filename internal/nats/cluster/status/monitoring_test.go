@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -44,6 +45,13 @@ func TestOutgrownExporterIsReported(t *testing.T) {
 
 		if got := monitoring(r); (got != nil) != tc.want {
 			t.Errorf("%s: condition = %v, want one: %t", name, got, tc.want)
+		}
+
+		r.Rendered = &render.Output{Servers: []render.Server{{Name: "q-0", Declared: pod.Spec}}}
+		r.Restarts = map[string]string{"q-0": "the exporter changes"}
+		pod.Spec = corev1.PodSpec{}
+		if got := monitoring(r); (got != nil) != tc.want {
+			t.Errorf("%s, before the restart: condition = %v, want one: %t", name, got, tc.want)
 		}
 	}
 }

@@ -22,6 +22,7 @@ func TestExpensivePollsAreRarer(t *testing.T) {
 		"long resync":  {consumers: 12_000, resync: time.Hour, want: time.Hour},
 		"busy":         {consumers: 12_000, report: Report{Verification: newScan}, want: 8 * time.Second},
 		"huge":         {consumers: 100_000, report: Report{Verification: newScan}, want: 10 * time.Second},
+		"new lag":      {consumers: 100_000, report: Report{ToleratesLag: true, Verification: newScan}, want: step.WhenBusy},
 		"stale budget": {consumers: 100_000, report: Report{BudgetStale: true}, want: step.WhenBusy},
 	} {
 		r := tc.report

@@ -94,6 +94,8 @@ type Report struct {
 	RestartReason string
 	// BudgetStale is true if the PodDisruptionBudget must be written again.
 	BudgetStale bool
+	// ToleratesLag is that of evictions.Budget.
+	ToleratesLag bool
 	// Links holds the gateway and leaf node connections, and Resolved the remotes that should be connected.
 	Links    links.Observation
 	Resolved links.Resolved

@@ -32,6 +32,8 @@ import (
 type Budget struct {
 	// Managed is true if the rendered PodDisruptionBudget must not be applied, and Stale if the step must run again.
 	Managed, Stale bool
+	// ToleratesLag is true if the budget closes unless a server catches up within pdb.LagTolerance.
+	ToleratesLag bool
 }
 
 // SyncBudget makes the PodDisruptionBudget follow spec.podDisruptionBudget and the servers' health, even while the rest
@@ -51,7 +53,9 @@ func SyncBudget(
 	switch {
 	case cluster.Spec.PodDisruptionBudget.IsEnabled():
 		if known && result.Managed {
-			err = applyBudget(ctx, env, snap, live, debouncer)
+			members := debouncer.Observe(budgetMembers(snap), env.Clock.Now())
+			result.ToleratesLag = slices.ContainsFunc(members, func(m pdb.Member) bool { return m.State == pdb.Lagging })
+			err = applyBudget(ctx, env, snap, live, members)
 		}
 	case metav1.IsControlledBy(live, cluster) && live.DeletionTimestamp == nil:
 		err = env.Delete(ctx, cluster, "PodDisruptionBudget", live)
@@ -71,11 +75,10 @@ func SyncBudget(
 // applyBudget writes the budget, and emits an event if its limit changes. live is empty if there is none.
 func applyBudget(
 	ctx context.Context, env step.Env, snap observe.Snapshot, live *policyv1.PodDisruptionBudget,
-	debouncer *pdb.Debouncer,
+	members []pdb.Member,
 ) error {
 	cluster := snap.Cluster
 	budget := render.DisruptionBudget(cluster)
-	members := debouncer.Observe(budgetMembers(snap), env.Clock.Now())
 
 	reason := "EvictionsAllowed"
 	note := "One server at a time can be evicted"

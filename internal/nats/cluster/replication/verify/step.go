@@ -94,7 +94,12 @@ func untilNextPoll(age time.Duration, progress scrub.Progress) time.Duration {
 		unread := float64(progress.Total-progress.Done) / float64(progress.Done)
 		left = max(left, min(unread, 1)*float64(age)) // an early estimate is too high, because of the time to start
 	}
-	return max(time.Duration(min(left, float64(step.WhenSettled))), step.WhenBusy)
+
+	longest := step.WhenSettled
+	if progress.Total == 0 { // an unreachable sidecar gets several attempts within patience
+		longest = step.WhenUnsettled
+	}
+	return max(time.Duration(min(left, float64(longest))), step.WhenBusy)
 }
 
 // Run starts and follows scans. damage has the entries that the counts lead to.

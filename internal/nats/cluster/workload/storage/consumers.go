@@ -38,6 +38,9 @@ func ConsumerPressure(
 			near = append(near, usage.Describe("Stream "+stream.Account+"/"+stream.Stream))
 		}
 	}
+	if isWarning && len(verdict.Silent) > 0 { // the counts are incomplete
+		return previous.DeepCopy()
+	}
 	if len(near) == 0 {
 		return nil
 	}
