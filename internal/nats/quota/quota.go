@@ -265,14 +265,14 @@ func DefaultConsumers(consumers, limit int64) Usage {
 }
 
 // PresumedUsages returns DefaultConsumers for a client, which cannot read the servers' setting. It returns nothing
-// for a stream that is far below the built-in value. One that an older server has filled can be above it.
+// for a stream that is far below the built-in value, or above it, since the servers then probably allow more.
 func (s Stream) PresumedUsages(tier Tier, serverVersion string) []Usage {
 	const builtInLimit = 1000
 	running, err := version.ParseGeneric(serverVersion)
 	hasDefault := err == nil && running.AtLeast(version.MajorMinor(2, 15))
 
 	isReplaced := s.MaxConsumers > 0 || tier.MaxConsumers > 0
-	isWithinReach := s.Consumers >= builtInLimit/2
+	isWithinReach := s.Consumers >= builtInLimit/2 && s.Consumers <= builtInLimit
 	if !hasDefault || isReplaced || !isWithinReach {
 		return nil
 	}

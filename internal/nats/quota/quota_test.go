@@ -135,7 +135,7 @@ func TestDefaultLimitOfConsumersIsPresumed(t *testing.T) {
 		"few":             {stream: Stream{Consumers: 10}, version: "2.15.4", want: "^$"},
 		"near":            {stream: Stream{Consumers: 900, MaxConsumers: -1}, version: "2.15.4", want: "^QuotaNearlyReached"},
 		"reached":         {stream: Stream{Consumers: 1000}, version: "2.15.4", want: "^QuotaReached.*refuses new consumers"},
-		"passed":          {stream: Stream{Consumers: 1500}, version: "2.15.4", want: "^QuotaReached"},
+		"passed":          {stream: Stream{Consumers: 1001}, version: "2.15.4", want: "^$"},
 		"older server":    {stream: Stream{Consumers: 1000}, version: "2.14.1", want: "^$"},
 		"own limit":       {stream: Stream{Consumers: 1000, MaxConsumers: 5000}, version: "2.15.4", want: "^$"},
 		"account's limit": {stream: Stream{Consumers: 1000}, tier: Tier{MaxConsumers: 5000}, version: "2.15.4", want: "^$"},

@@ -22,9 +22,11 @@ func monitoring(r Report) *metav1.Condition {
 	previous := meta.FindStatusCondition(r.Cluster.Status.Conditions, v1beta1.ConditionMonitoringReady)
 	isWarning := previous != nil && previous.Reason == v1beta1.ReasonExporterTooSmall
 
-	if warning := describeSmallExporter(r, isWarning); warning != "" {
-		return new(condition(v1beta1.ConditionMonitoringReady, metav1.ConditionFalse,
-			v1beta1.ReasonExporterTooSmall, warning))
+	for _, podOf := range []podSource{runningPod, r.plannedPod} {
+		if warning := describeSmallExporter(r, podOf, isWarning); warning != "" {
+			return new(condition(v1beta1.ConditionMonitoringReady, metav1.ConditionFalse,
+				v1beta1.ReasonExporterTooSmall, warning))
+		}
 	}
 	if isWarning && len(r.Settled.Silent) > 0 {
 		return previous.DeepCopy()
@@ -33,7 +35,7 @@ func monitoring(r Report) *metav1.Condition {
 }
 
 // describeSmallExporter returns the warning for the first server that is outgrowing its exporter, or "".
-func describeSmallExporter(r Report, isWarning bool) string {
+func describeSmallExporter(r Report, podOf podSource, isWarning bool) string {
 	remedy := "Raise the limits in spec.exporter.resources"
 	if ptr.Deref(r.Cluster.Spec.Exporter.ConsumerMetrics, false) {
 		remedy += ", or turn off spec.exporter.consumerMetrics"
@@ -42,7 +44,7 @@ func describeSmallExporter(r Report, isWarning bool) string {
 	servers, _ := r.Servers.Get()
 	for _, server := range servers {
 		facts := r.Settled.Servers[server.Name]
-		objects, capacity := render.ExporterLoad(nextPod(r, server), len(facts.Streams), facts.Consumers.Replicas)
+		objects, capacity := render.ExporterLoad(podOf(server), len(facts.Streams), facts.Consumers.Replicas)
 		staysNear := isWarning && 100*objects > exporterClearPercent*capacity
 		if objects > capacity || staysNear {
 			return fmt.Sprintf("%s is outgrowing its exporter, which is sized for the series of %d streams and consumers. "+
@@ -53,14 +55,20 @@ func describeSmallExporter(r Report, isWarning bool) string {
 	return ""
 }
 
-// nextPod returns the Pod that a pending restart gives the server, so that an edit is judged before it applies.
-// Otherwise it returns the running one, whose limits can come from a LimitRange.
-func nextPod(r Report, server observe.Server) corev1.PodSpec {
+// A podSource returns a Pod of the server, or an empty one.
+type podSource func(observe.Server) corev1.PodSpec
+
+func runningPod(server observe.Server) corev1.PodSpec {
+	return ptr.Deref(server.Pod, corev1.Pod{}).Spec
+}
+
+// plannedPod returns the Pod that a pending restart gives the server, so that an edit is judged before it applies.
+func (r Report) plannedPod(server observe.Server) corev1.PodSpec {
 	_, restarts := r.Restarts[server.Name]
 	for _, planned := range ptr.Deref(r.Rendered, render.Output{}).Servers {
 		if restarts && planned.Name == server.Name {
 			return planned.Declared
 		}
 	}
-	return ptr.Deref(server.Pod, corev1.Pod{}).Spec
+	return corev1.PodSpec{}
 }

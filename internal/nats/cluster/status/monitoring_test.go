@@ -47,8 +47,13 @@ func TestOutgrownExporterIsReported(t *testing.T) {
 			t.Errorf("%s: condition = %v, want one: %t", name, got, tc.want)
 		}
 
-		r.Rendered = &render.Output{Servers: []render.Server{{Name: "q-0", Declared: pod.Spec}}}
+		r.Rendered = &render.Output{Servers: []render.Server{{Name: "q-0"}}}
 		r.Restarts = map[string]string{"q-0": "the exporter changes"}
+		if got := monitoring(r); (got != nil) != tc.want {
+			t.Errorf("%s, until its removal: condition = %v, want one: %t", name, got, tc.want)
+		}
+
+		r.Rendered.Servers[0].Declared = pod.Spec
 		pod.Spec = corev1.PodSpec{}
 		if got := monitoring(r); (got != nil) != tc.want {
 			t.Errorf("%s, before the restart: condition = %v, want one: %t", name, got, tc.want)

@@ -124,7 +124,7 @@ func previewRollout(r Report) (steps preview.Steps) {
 		lost = append(lost, disruption.TotalLoss(snap, forced, name)...)
 	}
 	steps.Discard("the servers restart", lost)
-	steps.Note(preview.Caution, describeSmallExporter(r, false /* isWarning */))
+	steps.Note(preview.Caution, describeSmallExporter(r, r.plannedPod, false /* isWarning */))
 
 	if r.Rollout.Paused {
 		steps.Note(preview.Wait, "spec.rollout.paused is true")

@@ -104,8 +104,11 @@ func (s *session) readAccount(ctx context.Context) {
 func (s *session) usages() []quota.Usage {
 	stream := s.seen.quota
 	tier := lists.FirstOrZero(s.memo.tiers, func(t quota.Tier) bool { return t.Covers(stream) })
-	presumed := stream.PresumedUsages(tier, s.conn.ConnectedServerVersion())
-	return slices.Concat(stream.Usages(), presumed, tier.StorageUsages(stream))
+	usages := append(stream.Usages(), tier.StorageUsages(stream)...)
+	if s.memo.tiers == nil { // the account may have a limit of consumers
+		return usages
+	}
+	return append(usages, stream.PresumedUsages(tier, s.conn.ConnectedServerVersion())...)
 }
 
 // canFillSoon reports whether a quota of the observed stream should not wait for the next resync period.
