@@ -127,7 +127,7 @@ data:
       "lame_duck_duration": "2m",
       "lame_duck_grace_period": "10s",
       "server_metadata": {
-        "config_revision": "8f950c0cc4"
+        "config_revision": "bc7f43f6f2"
       },
       "cluster": {
         "name": "demo",
@@ -153,7 +153,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: 8f950c0cc4
+    cluster.nats.mikluko.io/config-revision: bc7f43f6f2
     cluster.nats.mikluko.io/route-authorities: ""
     cluster.nats.mikluko.io/route-certificate: 5e1f
     cluster.nats.mikluko.io/route-certificate-ends: "0001-01-01T00:00:00Z"
@@ -170,7 +170,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: 8f950c0cc4
+    cluster.nats.mikluko.io/config-revision: bc7f43f6f2
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: cluster-controller
@@ -190,7 +190,7 @@ spec:
   template:
     metadata:
       annotations:
-        cluster.nats.mikluko.io/config-revision: 8f950c0cc4
+        cluster.nats.mikluko.io/config-revision: bc7f43f6f2
         cluster.nats.mikluko.io/route-certificate: 5e1f
       labels:
         app.kubernetes.io/instance: demo
@@ -287,7 +287,7 @@ spec:
         - -subz
         - -varz
         - -healthz
-        - -jsz=all
+        - -jsz=streams
         - -port=7777
         - http://localhost:8222
         image: natsio/prometheus-nats-exporter:0.20.2
@@ -298,8 +298,8 @@ spec:
           protocol: TCP
         resources:
           limits:
-            cpu: 100m
-            memory: 128Mi
+            cpu: 500m
+            memory: 256Mi
           requests:
             cpu: 10m
             memory: 32Mi
@@ -362,7 +362,7 @@ data:
       "lame_duck_duration": "2m",
       "lame_duck_grace_period": "10s",
       "server_metadata": {
-        "config_revision": "8f950c0cc4"
+        "config_revision": "bc7f43f6f2"
       },
       "cluster": {
         "name": "demo",
@@ -388,7 +388,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: 8f950c0cc4
+    cluster.nats.mikluko.io/config-revision: bc7f43f6f2
     cluster.nats.mikluko.io/route-authorities: ""
     cluster.nats.mikluko.io/route-certificate: 5e1f
     cluster.nats.mikluko.io/route-certificate-ends: "0001-01-01T00:00:00Z"
@@ -405,7 +405,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: 8f950c0cc4
+    cluster.nats.mikluko.io/config-revision: bc7f43f6f2
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: cluster-controller
@@ -425,7 +425,7 @@ spec:
   template:
     metadata:
       annotations:
-        cluster.nats.mikluko.io/config-revision: 8f950c0cc4
+        cluster.nats.mikluko.io/config-revision: bc7f43f6f2
         cluster.nats.mikluko.io/route-certificate: 5e1f
       labels:
         app.kubernetes.io/instance: demo
@@ -522,7 +522,7 @@ spec:
         - -subz
         - -varz
         - -healthz
-        - -jsz=all
+        - -jsz=streams
         - -port=7777
         - http://localhost:8222
         image: natsio/prometheus-nats-exporter:0.20.2
@@ -533,8 +533,8 @@ spec:
           protocol: TCP
         resources:
           limits:
-            cpu: 100m
-            memory: 128Mi
+            cpu: 500m
+            memory: 256Mi
           requests:
             cpu: 10m
             memory: 32Mi
@@ -597,7 +597,7 @@ data:
       "lame_duck_duration": "2m",
       "lame_duck_grace_period": "10s",
       "server_metadata": {
-        "config_revision": "8f950c0cc4"
+        "config_revision": "bc7f43f6f2"
       },
       "cluster": {
         "name": "demo",
@@ -623,7 +623,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: 8f950c0cc4
+    cluster.nats.mikluko.io/config-revision: bc7f43f6f2
     cluster.nats.mikluko.io/route-authorities: ""
     cluster.nats.mikluko.io/route-certificate: 5e1f
     cluster.nats.mikluko.io/route-certificate-ends: "0001-01-01T00:00:00Z"
@@ -640,7 +640,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: 8f950c0cc4
+    cluster.nats.mikluko.io/config-revision: bc7f43f6f2
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: cluster-controller
@@ -660,7 +660,7 @@ spec:
   template:
     metadata:
       annotations:
-        cluster.nats.mikluko.io/config-revision: 8f950c0cc4
+        cluster.nats.mikluko.io/config-revision: bc7f43f6f2
         cluster.nats.mikluko.io/route-certificate: 5e1f
       labels:
         app.kubernetes.io/instance: demo
@@ -757,7 +757,7 @@ spec:
         - -subz
         - -varz
         - -healthz
-        - -jsz=all
+        - -jsz=streams
         - -port=7777
         - http://localhost:8222
         image: natsio/prometheus-nats-exporter:0.20.2
@@ -768,8 +768,8 @@ spec:
           protocol: TCP
         resources:
           limits:
-            cpu: 100m
-            memory: 128Mi
+            cpu: 500m
+            memory: 256Mi
           requests:
             cpu: 10m
             memory: 32Mi
