@@ -94,6 +94,8 @@ type Report struct {
 	RestartReason string
 	// BudgetStale is true if the PodDisruptionBudget must be written again.
 	BudgetStale bool
+	// ToleratesLag is that of evictions.Budget.
+	ToleratesLag bool
 	// Links holds the gateway and leaf node connections, and Resolved the remotes that should be connected.
 	Links    links.Observation
 	Resolved links.Resolved
@@ -168,7 +170,11 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	wanted = slices.Concat(wanted, agreement(r), colocation(r, servers), notices(r, next.Waits), suspension(r))
 
 	previous := meta.FindStatusCondition(next.Conditions, v1beta1.ConditionStoragePressure)
-	if pressure := storage.Pressure(servers, r.Settled, previous); pressure != nil {
+	pressure := storage.Pressure(servers, r.Settled, previous)
+	if pressure == nil {
+		pressure = storage.ConsumerPressure(r.Cluster, r.Settled, previous)
+	}
+	if pressure != nil {
 		wanted = append(wanted, *pressure)
 	}
 	if w := r.Deletion.Wait; w.Blocks() { // with the remedies from the start, since the deletion may be a mistake
@@ -386,6 +392,9 @@ func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
 	poll := r.operationsPoll(resync, now)
 	if r.Verification != nil && r.Verification.Poll > 0 {
 		poll = min(poll, r.Verification.Poll)
+	}
+	if !r.isUrgent() {
+		poll = r.paced(poll)
 	}
 	if r.Recovery != nil && r.Recovery.Poll > 0 {
 		poll = min(poll, r.Recovery.Poll)
