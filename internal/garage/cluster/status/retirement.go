@@ -73,7 +73,7 @@ func CheckRetirementSpelling(cluster *v1beta2.GarageCluster) wait.Wait {
 	if cluster.RetirementRequested() || !strings.EqualFold(value, consent.True) {
 		return wait.Wait{}
 	}
-	return gateDrainRequest.Closedf("%s is %q and is ignored", request.Key, value).With(
+	return gateDrainRequest.Closed("The site is not being retired").With(
 		request.Withdraw("Remove the annotation"), request.Remedy("Set it to true to retire the site"))
 }
 
