@@ -60,7 +60,8 @@ type fixture struct {
 	watched  []string
 	ownerID  owner.ID
 	user     *rest.Config
-	program  string // replaces the newest nats-server
+	program  string        // replaces the newest nats-server
+	period   time.Duration // replaces resync
 	servers  []*realnats.Server
 	js       jetstream.JetStream
 	requests env.Requests
@@ -173,7 +174,7 @@ func (f *fixture) run(user *rest.Config, intercept interceptor) (stop func()) {
 
 	c := &controller.Controller{
 		Registry: f.registry, LeaseNamespace: f.watched[0], OwnerID: f.ownerID,
-		ResyncPeriod: resync, Metrics: metrics.New(f.registry, "nats_operator"),
+		ResyncPeriod: cmp.Or(f.period, resync), Metrics: metrics.New(f.registry, "nats_operator"),
 		Transport: func(conn *nats.Conn) jsapi.Transport {
 			return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
 				return intercept(ctx, subject, func() ([]byte, error) { return jsapi.Over(conn)(ctx, subject, body) })

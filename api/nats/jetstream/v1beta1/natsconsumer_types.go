@@ -207,8 +207,8 @@ type ConsumerConfig struct {
 	// recreateOnImmutableChange.
 	// +optional
 	Heartbeat Duration `json:"heartbeat,omitempty" nats:"idle_heartbeat"`
-	// inactiveThreshold is how long the server keeps an unused consumer. The controller recreates an expired consumer at
-	// the next resync. Defaults to the stream's limit.
+	// inactiveThreshold is how long the server keeps an unused consumer. The controller recreates an expired consumer
+	// within two minutes. Defaults to the stream's limit.
 	// +optional
 	InactiveThreshold Duration `json:"inactiveThreshold,omitempty" nats:"inactive_threshold"`
 	// replicas is the number of replicas. Defaults to 0, which follows the stream.

@@ -207,8 +207,8 @@ spec:
                   rule: '!self.endsWith(''d'') && !self.endsWith(''w'')'
               inactiveThreshold:
                 description: |-
-                  inactiveThreshold is how long the server keeps an unused consumer. The controller recreates an expired consumer at
-                  the next resync. Defaults to the stream's limit.
+                  inactiveThreshold is how long the server keeps an unused consumer. The controller recreates an expired consumer
+                  within two minutes. Defaults to the stream's limit.
                 maxLength: 64
                 minLength: 0
                 pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))*)$

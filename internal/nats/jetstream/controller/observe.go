@@ -39,6 +39,9 @@ type observation struct {
 	copies   settled.Copies
 	quota    quota.Stream
 	overrun  monitorapi.Overrun
+	// inactiveThreshold is how long the server keeps an unused consumer, or zero. inUse is true while a client waits.
+	inactiveThreshold time.Duration
+	inUse             bool
 }
 
 func observe(info *jsapi.Info) observation {
@@ -84,7 +87,16 @@ func observe(info *jsapi.Info) observation {
 		quota:    quotaOf(info),
 		overrun: monitorapi.OverrunOf(info.AckFloor, info.Delivered, info.Config.Text("ack_policy"),
 			info.Config["flow_control"] == true),
+		inactiveThreshold: time.Duration(info.Config.Int("inactive_threshold")),
+		inUse:             info.NumWaiting > 0 || info.PushBound,
 	}
+}
+
+// canExpireSoon reports whether the server may delete a consumer for inactivity before the next resync. The second
+// period is a margin, because the server counts from the start of a pull request.
+func (o observation) canExpireSoon(resyncPeriod time.Duration) bool {
+	outlastsResync := o.inUse && o.inactiveThreshold > 2*resyncPeriod
+	return o.inactiveThreshold > 0 && !outlastsResync
 }
 
 func replicaStatus(peer jsapi.Peer) v1beta1.ReplicaStatus {

@@ -34,7 +34,7 @@ const (
 	checkPollInterval = 5 * pollInterval
 	// recheckInterval applies to states that end without a Kubernetes event, such as a missing stream.
 	recheckInterval = 30 * time.Second
-	// watchInterval replaces a longer resync period for the streams that needsWatching or canFillSoon selects.
+	// watchInterval replaces a longer resync period if needsWatching, canFillSoon or canExpireSoon applies.
 	watchInterval = time.Minute
 	// connectGrace is how long a mirror or source can be disconnected before that is reported. A new leader of the
 	// stream has to connect first. It also applies to a missing leader.
@@ -156,7 +156,7 @@ func (r *reconciler) forget(key client.ObjectKey) {
 func (s *session) scheduleResync() {
 	now := s.Clock.Now()
 	period := s.ResyncPeriod
-	if needsWatching(s.Resource) || s.canFillSoon() {
+	if needsWatching(s.Resource) || s.canFillSoon() || s.seen.canExpireSoon(period) {
 		period = min(period, watchInterval)
 	}
 

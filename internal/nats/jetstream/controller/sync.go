@@ -147,6 +147,13 @@ func (s *session) findUnchanged(ctx context.Context) (observation, bool) {
 	if s.memo.digest == "" || s.Clock.Now().Before(s.memo.due) || !s.Has(v1beta1.ConditionSynced) {
 		return observation{}, false
 	}
+
+	// A list has every consumer of the stream, so it would cost too much for the few that are checked more often.
+	isBetweenResyncs := !s.memo.due.Equal(s.memo.due.Truncate(s.ResyncPeriod))
+	if s.IsConsumer() && isBetweenResyncs {
+		return observation{}, false
+	}
+
 	key := listingKey{conn: s.conn, stream: s.api.Stream, due: s.memo.due.UnixNano()}
 	listed := s.listings.get(ctx, key, s.api, s.Spec.ServerName())
 	if listed.digest != s.memo.digest || listed.contents.IsEmptied(s.identity, s.Status.Server) {
@@ -278,7 +285,7 @@ func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info,
 			fmt.Sprintf("The %s was lost with its messages. Created an empty one.", s.Title()))
 		s.Status.Server = v1beta1.ServerStatus{}
 	case s.IsApplied():
-		s.drift = fmt.Sprintf("The %s was deleted outside Kubernetes. The controller created it again.", s.Title())
+		s.drift = s.describeRecreation()
 		s.Events.Action(s.Object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.Title()))
 	case s.Status.Server.Created != "":
 		s.Events.Action(s.Object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.Title()))
@@ -286,6 +293,17 @@ func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info,
 		log.FromContext(ctx).Info(fmt.Sprintf("Created %s.", s.Title()), "reason", "Created")
 	}
 	return info, nil
+}
+
+// describeRecreation explains why an object that was in sync had to be created again. The server keeps no record of
+// the cause.
+func (s *session) describeRecreation() string {
+	if s.seen.inactiveThreshold == 0 {
+		return fmt.Sprintf("The %s was deleted outside Kubernetes. The controller created it again.", s.Title())
+	}
+	return fmt.Sprintf("The %s was gone, probably because it was unused for its inactiveThreshold of %s. "+
+		"The controller created it again, without its position. To keep it, raise or remove inactiveThreshold, "+
+		"here or in the stream's consumerLimits.", s.Title(), s.seen.inactiveThreshold)
 }
 
 // recordChange remembers the server's reply to a creation or an update.

@@ -110,6 +110,9 @@ type Info struct {
 	Redelivered int64               `json:"num_redelivered"`
 	Delivered   monitorapi.Position `json:"delivered"`
 	AckFloor    monitorapi.Position `json:"ack_floor"`
+	// NumWaiting counts the open pull requests. PushBound is true if a push consumer has a subscriber.
+	NumWaiting int64 `json:"num_waiting"`
+	PushBound  bool  `json:"push_bound"`
 }
 
 // Name returns the name of the stream or consumer.

@@ -1,0 +1,42 @@
+//go:build integration
+
+package natsjetstream
+
+import (
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// The stream's limit applies to a consumer that has no threshold in its spec.
+func TestExpiryNamesTheInheritedThreshold(t *testing.T) {
+	f := start(t)
+	f.createSynced("Stream", "s", "consumerLimits: {inactiveThreshold: 2s}")
+
+	f.create("Consumer", "idle", "streamRef: {name: s}")
+
+	f.Eventually(f.events).Should(gomega.ContainElement(gomega.ContainSubstring("inactiveThreshold of 2s")))
+}
+
+func TestExpiryIsNoticedBetweenResyncsWithoutReadingOtherConsumers(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t, 1)
+	f.period = 365 * 24 * time.Hour // no resync falls into the test
+	f.serve(1, nil)
+	f.connect()
+	f.run(f.user, f.intercept)
+	f.createSynced("Stream", "s", "")
+	f.createSynced("Consumer", "other", "streamRef: {name: s}")
+	idle := f.createSynced("Consumer", "idle", "streamRef: {name: s}, inactiveThreshold: 10s")
+	created := f.status(idle).Server.Created
+	reads := f.sent("CONSUMER.INFO.s.other")
+
+	status := f.await(idle, "Synced=False/DriftCorrected", "inactiveThreshold of 10s")
+
+	f.Expect(status.Server.Created).NotTo(gomega.Equal(created))
+	f.Expect(f.sent("CONSUMER.LIST")).To(gomega.BeZero())
+	f.Expect(f.sent("CONSUMER.INFO.s.other")).To(gomega.Equal(reads))
+}
