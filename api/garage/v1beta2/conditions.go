@@ -47,6 +47,9 @@ const (
 	ReasonStorageRolloutNotReady = "StorageRolloutNotReady"
 	// ReasonLayoutNotReady (False) means that at least one node in the layout is down.
 	ReasonLayoutNotReady = "LayoutNotReady"
+	// ReasonNoServiceEndpoints (False) means that the nodes are healthy, but the S3 Service or the gateways' Service has
+	// no Ready Pod.
+	ReasonNoServiceEndpoints = "NoServiceEndpoints"
 	// ReasonClusterReady (True) means that every node is ready and the layout matches the spec.
 	ReasonClusterReady = "ClusterReady"
 )

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -119,6 +120,8 @@ type controllerOptions struct {
 	recovery bool
 	// podDefaults are those of the chart.
 	podDefaults podspec.Defaults
+	// revoke checks the keys of a node before it joins the S3 Service.
+	revoke serving.RevokeFunc
 }
 
 // startController runs the controller until stop is called, or the test ends.
@@ -138,6 +141,7 @@ func (l *fixture) startController(o controllerOptions) (stop func()) {
 			ScanImage: "holdfast-dev/garage-operator", OwnerID: o.ownerID, StepTime: o.stepTime,
 			AutomaticRecovery: o.recovery,
 			PodDefaults:       o.podDefaults,
+			RevokeAgain:       o.revoke,
 		}
 
 		garageenv.Wire(reconciler, mgr)

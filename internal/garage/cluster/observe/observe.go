@@ -103,6 +103,9 @@ func (n Node) Ready() bool {
 	return n.Pod != nil && n.Pod.DeletionTimestamp == nil && pods.Ready(n.Pod)
 }
 
+// Serves reports whether the node's Pod is an endpoint of an S3 Service.
+func (n Node) Serves() bool { return n.Ready() && n.Pod.Labels[v1beta2.LabelS3Member] == "true" }
+
 // Inspect returns the remedy of finding out why the node does not run.
 func (n Node) Inspect() wait.Remedy {
 	if n.Pod != nil {

@@ -60,6 +60,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	next.SingleReplicaWrites = r.singleReplicaWrites(rolloutReady)
 
 	ready := r.readiness(next, topology, rolloutReady)
+	ready = r.withServices(ready, r.serviceWaits(next, nodes))
 	if ready.Reason == v1beta2.ReasonNotAllReplicasReady {
 		ready.Message = joinSentences(ready.Message, r.describeUnready(nodes), r.rootCause(next))
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -23,6 +24,9 @@ func (r Report) phase(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1
 		return written && reported.Phase != v1beta2.PhaseReady && !r.isPlanned(node, reported)
 	}
 
+	noEndpoint := wait.Has(r.serviceWaits(next, nodes), serving.GateEndpoint)
+	isStarting := r.Cluster.Status.Phase == "" || r.Cluster.Status.Phase == v1beta2.PhasePending
+
 	switch {
 	case r.hasFailed():
 		return v1beta2.PhaseFailed
@@ -31,6 +35,10 @@ func (r Report) phase(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1
 	case slices.ContainsFunc(r.nodes(), unhealthy) || r.recoveringNode() != "":
 		return v1beta2.PhaseDegraded
 	case next.FactorMigration.Offline() || r.quorum(next.Health).Status == metav1.ConditionTrue:
+		return v1beta2.PhaseDegraded
+	case noEndpoint && isStarting:
+		return v1beta2.PhasePending
+	case noEndpoint:
 		return v1beta2.PhaseDegraded
 	}
 	return v1beta2.PhaseRunning

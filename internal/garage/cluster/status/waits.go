@@ -280,7 +280,8 @@ func (r Report) healthWaits(next v1beta2.GarageClusterStatus, nodes map[string]v
 		return nil
 	}
 
-	var waits, down []wait.Wait
+	var down []wait.Wait
+	waits := r.serviceWaits(next, nodes)
 	if len(r.historyLostCondition()) > 0 {
 		waits = append(waits, disksettings.AwaitAcknowledgement(r.Cluster))
 	}

@@ -33,6 +33,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+var (
+	// GateEndpoint waits for the S3 Service to have a Ready Pod.
+	GateEndpoint = wait.Gate{Name: "ServiceHasEndpoint", Patience: wait.Brief, Reason: v1beta2.ReasonNoServiceEndpoints}
+	// GateGatewayEndpoint waits for the gateways' Service to have a Ready Pod.
+	GateGatewayEndpoint = wait.Gate{
+		Name: "GatewayServiceHasEndpoint", Patience: wait.Brief, Reason: v1beta2.ReasonNoServiceEndpoints,
+	}
 )
 
 // Node is the observed state of a node that has a Pod.
