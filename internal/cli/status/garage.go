@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -67,6 +68,7 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 	}
 
 	c.setGarageHealth(cluster)
+	c.noteEmptyServices()
 	if c.Health == Healthy && len(c.Waits) == 0 { // otherwise the cause is already shown
 		c.warnIf(cluster.Status.Conditions, metav1.ConditionFalse, v1beta2.ConditionFullyReplicated)
 		c.warnIf(cluster.Status.Conditions, metav1.ConditionUnknown, v1beta2.ConditionFullyReplicated)
@@ -174,6 +176,20 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 		c.Summary += "; not fully replicated"
 	} else if replicated != metav1.ConditionUnknown && !cluster.IsHandle() {
 		c.Summary += fmt.Sprintf("; replication factor %d", render.Factor(cluster))
+	}
+}
+
+// noteEmptyServices lowers the health while a client Service has no endpoint, which Garage's own health ignores.
+func (c *Cluster) noteEmptyServices() {
+	gateways := c.waitAt(serving.GateGatewayEndpoint)
+	switch {
+	case c.waitAt(serving.GateEndpoint) != nil:
+		c.Health = Unavailable
+	case gateways == nil || c.Health != Healthy:
+	case gateways.NeedsUser:
+		c.Health = Degraded
+	default: // the first gateway passes through this state whenever it starts
+		c.Health = Changing
 	}
 }
 

@@ -122,6 +122,11 @@ func (c *Cluster) IdleSince(earlier *Cluster) bool {
 	return c.Idle() || hasOnlyOldProblems
 }
 
+// waitAt returns the first wait at the gate, or nil.
+func (c *Cluster) waitAt(gate wait.Gate) *common.Wait {
+	return lists.Find(c.Waits, func(w common.Wait) bool { return w.Gate == gate.Name })
+}
+
 // Blocked reports whether an operation needs the user.
 func (c *Cluster) Blocked() bool { return wait.NeedsUser(c.Waits) }
 

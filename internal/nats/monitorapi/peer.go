@@ -17,6 +17,14 @@ func PeerID(server string) string {
 	return id.String()
 }
 
+// IDOfPeer returns the peer ID for a Peer.Name, which can be a placeholder.
+func IDOfPeer(name string) string {
+	if _, id, placeholder := strings.Cut(name, "(peerID: "); placeholder {
+		return strings.TrimSuffix(id, ")")
+	}
+	return PeerID(name)
+}
+
 // IsPeer reports whether a Peer.Name refers to the server. A process that has never been connected to that server
 // reports a placeholder with its peer ID instead of its name.
 func IsPeer(name, server string) bool {

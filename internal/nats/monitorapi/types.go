@@ -285,6 +285,8 @@ type Peer struct {
 	Current bool `json:"current"`
 	// Offline is true if there is no connection to the peer.
 	Offline bool `json:"offline,omitempty"`
+	// Active is the time since the last message from the peer, or zero if there was none.
+	Active time.Duration `json:"active,omitempty"`
 	// Lag counts the Raft entries that the peer lacks. In a stream's info, it counts the messages of a catch-up instead.
 	Lag uint64 `json:"lag,omitempty"`
 }

@@ -47,7 +47,11 @@ type Verdict struct {
 	FromFollowers bool
 	// MetaPeers lists the members of the meta group, in any cluster, that the servers with a gateway know of.
 	MetaPeers []string
-	// MetaOffline lists the MetaPeers that any of those servers reports as offline.
+	// MetaMembers lists the servers that count for the meta group's quorum: those that its leader reports, or else the
+	// MetaPeers. Without a gateway, it is empty unless some of them are not targets.
+	MetaMembers []string
+	// MetaOffline lists the MetaMembers with which the leader has no contact. Without the leader's report, it lists those
+	// that any server reports as offline.
 	MetaOffline []string
 	// OutsideMeta lists the responding servers that are not members of the meta group, in target order. It is empty
 	// without a meta leader. It does not affect Settled, but it does block a rollout.
@@ -120,11 +124,11 @@ func judgeAfter(o Observation, earlier Verdict) Verdict {
 		return v
 	}
 
-	v.MetaPeers, v.MetaOffline = metaPeers(answers)
+	v.countMeta(answers, groups)
 	v.judgeGroups(order, answers, groups)
 	v.dropBriefProblems(earlier)
 	v.findCopies(groups, answers)
-	v.conclude(order, "every Raft group has a leader and every member is current")
+	v.conclude(order, v.describeSettled())
 	if v.FromFollowers {
 		v.Message += " (FromFollowers: the meta leader is in another cluster and could not be queried)"
 	}
@@ -472,7 +476,7 @@ func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged
 	copying := map[string]bool{}
 	for _, group := range groups {
 		if group.isMeta() {
-			// A supercluster shares one meta group. Ignore members from other clusters.
+			// A supercluster shares one meta group. Members from other clusters matter only to countMeta.
 			group.Members = slices.DeleteFunc(slices.Clone(group.Members), func(m Member) bool {
 				_, ours := order[m.Name]
 				return !ours

@@ -82,8 +82,8 @@ func (o Observation) mergeWithRemote(answers []answering) []merged {
 	return groups
 }
 
-// metaPeers returns Verdict.MetaPeers and Verdict.MetaOffline. It needs no leader, because followers also list the
-// members.
+// metaPeers returns Verdict.MetaPeers, and those that any server reports as offline. It needs no leader, because
+// followers also list the members.
 func metaPeers(answers []answering) (names, offline []string) {
 	for _, answer := range answers {
 		i := slices.IndexFunc(answer.Reports, Report.isMeta)
@@ -119,9 +119,14 @@ func distinctPeers(peers, known []string) []string {
 	return slices.Compact(peers)
 }
 
-// MetaPeersExcept counts the MetaPeers other than the given servers, and how many of those are online.
+// MetaPeersExcept counts a supercluster's MetaMembers other than the given servers, and how many of those are online.
+// Both are zero without a gateway.
 func (v *Verdict) MetaPeersExcept(servers ...string) (others, online int) {
-	for _, peer := range v.MetaPeers {
+	if len(v.MetaPeers) == 0 {
+		return 0, 0
+	}
+
+	for _, peer := range v.MetaMembers {
 		if slices.ContainsFunc(servers, func(server string) bool { return monitorapi.IsPeer(peer, server) }) {
 			continue
 		}

@@ -189,7 +189,7 @@ func TestAdviceAfterAWriteErrorDependsOnThePeers(t *testing.T) {
 		},
 		"offline in a supercluster": {
 			change: func(r *Report) {
-				r.Settled.MetaPeers = []string{"demo-0", "demo-1", "far-0", "far-1", "far-2"}
+				r.Settled.MetaMembers = []string{"demo-0", "demo-1", "far-0", "far-1", "far-2"}
 				r.Settled.MetaOffline = []string{"far-0", "far-1"}
 			},
 			want:     "first restore the offline servers",

@@ -12,7 +12,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/stuckrestart"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -100,7 +99,7 @@ func clearWriteError(r Report, server string) wait.Remedy {
 	case len(absent) > 0:
 		return deletePod(r, server, fix+", then delete the Pod. Streams pause until it is back, but the replacement of "+
 			msgfmt.Names(absent)+" needs that")
-	case !stuckrestart.KeepsMetaQuorum(r.snapshot(), server):
+	case r.Settled.NeededForMetaQuorum(server):
 		return deletePod(r, server, fix+". Deleting this Pod stops the supercluster's JetStream API until it is back, so "+
 			"first restore the offline servers if you can")
 	}

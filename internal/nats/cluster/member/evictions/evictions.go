@@ -85,8 +85,7 @@ func applyBudget(
 	} else if cluster.Spec.JetStream != nil { // without Raft groups there is no quorum to protect
 		if restricted := pdb.Restrict(budget, v1beta1.LabelServer, members); restricted {
 			reason = "EvictionsRestricted"
-			note = "Healthy servers cannot be evicted until every server is ready and current. " +
-				pdb.WayOut("spec.podDisruptionBudget")
+			note = whyRestricted(snap) + ". " + pdb.WayOut("spec.podDisruptionBudget")
 		}
 	}
 
@@ -102,6 +101,13 @@ func applyBudget(
 	return nil
 }
 
+func whyRestricted(snap observe.Snapshot) string {
+	if quorum := observe.CheckQuorum(snap.Settled, snap.Known().Names()...); quorum.Blocks() {
+		return "Healthy servers cannot be evicted: " + quorum.Cause
+	}
+	return "Healthy servers cannot be evicted until every server is ready and current"
+}
+
 // budgetMembers returns the health of every planned or running server.
 func budgetMembers(snap observe.Snapshot) []pdb.Member {
 	servers := snap.Known()
@@ -115,13 +121,14 @@ func budgetMembers(snap observe.Snapshot) []pdb.Member {
 	// One budget cannot both protect the only intact replica and limit the evictions of the other servers.
 	frozen := snap.Repairing() ||
 		slices.ContainsFunc(names, func(name string) bool { return len(damage.RestartLoss(snap.Cluster, name)) > 0 })
+	allAreNeeded := lists.All(names, snap.Settled.NeededForMetaQuorum) // one that is offline closes the budget itself
 	members := make([]pdb.Member, 0, len(names))
 	for _, name := range names {
 		state := memberState(servers.Get(name), snap.Settled)
 		if active := observe.ActiveRemoval(snap.Cluster.Status.Removals); active != nil && active.Name == name {
 			state = max(state, pdb.Impaired) // its groups are changing members
 		}
-		if frozen {
+		if frozen || allAreNeeded {
 			state = max(state, pdb.Impaired)
 		}
 		members = append(members, pdb.Member{Name: name, State: state})
@@ -208,7 +215,12 @@ func (v replicaView) raftGroups(placement settled.Placement) []redundancy.Group 
 	first := v.group(v.all)
 	switch {
 	case placement.MetaLeader != "":
-		first = v.group(placement.Meta)
+		meta := placement.Meta
+		if len(v.verdict.MetaMembers) > 0 { // the count that the budget and the rollout use
+			meta.Servers = v.verdict.MetaMembers
+			meta.Offline = v.verdict.MetaOffline
+		}
+		first = v.group(meta)
 		first.Name = "the JetStream meta group"
 	case standalone:
 		first.Name = "the client Service"

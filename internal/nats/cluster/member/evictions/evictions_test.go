@@ -5,6 +5,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -61,5 +63,34 @@ func TestGroupThatIsBeingCreatedIsNotTheOnlyReplica(t *testing.T) {
 	view.verdict.Groups = []settled.Unsettled{{Group: "stream A/S", Servers: []string{"nats-0"}}}
 	if groups := view.raftGroups(placement); len(groups) != 2 {
 		t.Errorf("got %+v, want the stream that stays without a leader too", groups)
+	}
+}
+
+func TestBudgetAndNodeCheckShareTheQuorumOfASupercluster(t *testing.T) {
+	cluster := &v1beta1.NatsCluster{Spec: v1beta1.NatsClusterSpec{Replicas: 3}}
+	cluster.Name = "nats"
+	for name, tc := range map[string]struct {
+		offline []string
+		mayStop bool
+	}{
+		"all are online": {mayStop: true},
+		"one to spare":   {offline: []string{"far-0"}, mayStop: true},
+		"bare majority":  {offline: []string{"far-0", "far-1"}, mayStop: false},
+	} {
+		view := uncheckedView()
+		view.servers[0].Pod.Spec.NodeName = "node"
+		view.verdict.Unchecked = nil
+		view.verdict.MetaMembers = []string{"far-0", "far-1", "nats-0", "nats-1", "nats-2"}
+		view.verdict.MetaOffline = tc.offline
+
+		members := budgetMembers(observe.Snapshot{Cluster: cluster, Servers: fact.Known(view.servers), Settled: view.verdict})
+		meta := view.raftGroups(settled.Placement{MetaLeader: "nats-1"})[0]
+
+		if got := members[0].State == pdb.Healthy; got != tc.mayStop {
+			t.Errorf("%s: evictable = %v, want %v", name, got, tc.mayStop)
+		}
+		if got := meta.KeepsQuorum("node"); got != tc.mayStop {
+			t.Errorf("%s: keeps the quorum = %v, want %v", name, got, tc.mayStop)
+		}
 	}
 }

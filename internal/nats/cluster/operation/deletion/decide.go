@@ -125,7 +125,7 @@ func (in Input) checkServers() Plan {
 func (in Input) checkQuorum(servers observe.Servers) Plan {
 	own := servers.Names()
 	others, online := in.Settled.MetaPeersExcept(own...)
-	total := len(in.Settled.MetaPeers)
+	total := len(in.Settled.MetaMembers)
 	keepsMajority := 2*online > total
 	if others == 0 || keepsMajority {
 		return Plan{Action: RemoveFinalizer}

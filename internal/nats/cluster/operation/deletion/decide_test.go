@@ -174,6 +174,7 @@ func TestSuperclusterKeepsItsQuorum(t *testing.T) {
 	} {
 		in := deleted()
 		in.Settled.MetaPeers = strings.Fields("demo-0 demo-1 " + tc.others)
+		in.Settled.MetaMembers = in.Settled.MetaPeers
 		in.Settled.MetaOffline = strings.Fields(tc.offline)
 		plan := Decide(in)
 		if (plan.Action == RemoveFinalizer) != (tc.blocked == "") {

@@ -28,8 +28,6 @@ var (
 	gateEnough = wait.Gate{Name: "EnoughServers"}
 	// GateConnected waits for the controller to connect as the system user.
 	GateConnected = wait.Gate{Name: "SystemUserConnected", Patience: wait.Startup}
-	// gateQuorum waits for the meta group to have a majority online without the server that leaves.
-	gateQuorum = wait.Gate{Name: "QuorumWithoutServer", Patience: wait.Startup}
 	// gateAccounts waits for the missing accounts of a server that leaves, without which its streams cannot move.
 	gateAccounts = wait.Gate{Name: "AccountsRestored"}
 	// gateRecovered waits for a server that leaves, but cannot start, to be repaired or given up.
@@ -277,9 +275,8 @@ func (v *view) checkQuorum() wait.Wait {
 	if others == 0 || keepsMajority {
 		return wait.Wait{}
 	}
-	return gateQuorum.Closedf("only %d of %d meta group servers would be online, which stops the JetStream API",
-		online, others).With(
-		wait.Do("Restore the offline servers, or remove them from the meta group: " + msgfmt.Names(v.Settled.MetaOffline)))
+	return observe.GateQuorum.Closedf("only %d of %d meta group servers would be online, which stops the JetStream API",
+		online, others).With(observe.QuorumRemedies(v.Settled)...)
 }
 
 // checkStreamsListed blocks while a responding server may store streams that it does not report.

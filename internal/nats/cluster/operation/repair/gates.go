@@ -215,7 +215,8 @@ func (v view) checkMetaLog() wait.Wait {
 	return wait.Wait{}
 }
 
-// checkOtherDamage protects the last ready server, and the streams for which the server's replica is not rebuilt.
+// checkOtherDamage protects the last ready server, the meta group's quorum, and the streams for which the server's
+// replica is not rebuilt.
 func (v view) checkOtherDamage() wait.Wait {
 	force := rollout.Force(v.Snapshot, v.step.Server)
 	wasForced := v.journal.Forced != nil // the annotation is removed before the restart
@@ -224,6 +225,9 @@ func (v view) checkOtherDamage() wait.Wait {
 	}
 	if w := damage.CheckServing(v.Snapshot, v.step.Server); w.Blocks() {
 		return w.With(force.Remedy("Restart it anyway, which disconnects all clients until a server is ready"))
+	}
+	if w := observe.CheckQuorum(v.Settled, v.step.Server); w.Blocks() {
+		return w.With(force.Remedy("Or restart it anyway"))
 	}
 
 	all := slices.Clone(v.Cluster.Status.DamagedStreams)

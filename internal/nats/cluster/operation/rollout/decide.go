@@ -359,7 +359,8 @@ func (v view) closedGates() []wait.Wait {
 	return wait.Check(v, checkSettled, checkReadyAndLogins, checkTargetRevision, checkStreamsKept,
 		func(v view) wait.Wait { return v.Damage[v.next] },
 		func(v view) wait.Wait { return v.Unschedulable[v.next] },
-		func(v view) wait.Wait { return v.checkNames(v.next) })
+		func(v view) wait.Wait { return v.checkNames(v.next) },
+		func(v view) wait.Wait { return observe.CheckQuorum(v.Settled, v.next) })
 }
 
 // journalName returns status.rollout.gate.waitingFor, which has one name for each check.
@@ -368,7 +369,7 @@ func journalName(gate wait.Gate) v1beta1.GateName {
 	case observe.GateLockout, observe.GateAdmitted, step.GateTurn, scheduling.GateFits, scheduling.GateNode,
 		apply.GateNames:
 		return v1beta1.GateReady
-	case damage.GateCompared, observe.GateChecked:
+	case damage.GateCompared, observe.GateChecked, observe.GateQuorum:
 		return v1beta1.GateSettled
 	case observe.GateListed, damage.GateRepaired:
 		return v1beta1.GateEvacuated

@@ -102,14 +102,7 @@ func awaitsDiskID(snap observe.Snapshot, server observe.Server) bool {
 func arePeersHealthy(snap observe.Snapshot, server observe.Server) bool {
 	isSelf := func(name string) bool { return name == server.Name }
 	peersAreHealthy := snap.Settled.SettledExcept(isSelf) && lists.All(snap.Settled.OutsideMeta, isSelf)
-	return peersAreHealthy && KeepsMetaQuorum(snap, server.Name)
-}
-
-// KeepsMetaQuorum reports whether a supercluster's meta group has a majority online while the server restarts. It is
-// true for any other cluster.
-func KeepsMetaQuorum(snap observe.Snapshot, server string) bool {
-	others, online := snap.Settled.MetaPeersExcept(server)
-	return others == 0 || 2*online > others+1
+	return peersAreHealthy && !snap.Settled.NeededForMetaQuorum(server.Name)
 }
 
 // hadRestart reports whether the server's Pod is the result of a restart by this package.

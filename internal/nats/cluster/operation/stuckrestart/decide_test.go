@@ -58,7 +58,7 @@ func withMemoryReplica(isReady, isPeerReady bool) func(*state) {
 
 func inSupercluster(offline ...string) func(*state) {
 	return func(s *state) {
-		s.verdict.MetaPeers = []string{"a", "b", "c", "d", "e"}
+		s.verdict.MetaMembers = []string{"a", "b", "c", "d", "e"}
 		s.verdict.MetaOffline = offline
 	}
 }
@@ -253,7 +253,7 @@ func TestDecide(t *testing.T) {
 		"two of them are down": {change: withRoom(inSupercluster("d", "e")), want: ""},
 		"half would be online": {
 			change: withRoom(func(s *state) {
-				s.verdict.MetaPeers = []string{"a", "b", "c", "d"}
+				s.verdict.MetaMembers = []string{"a", "b", "c", "d"}
 				s.verdict.MetaOffline = []string{"d"}
 			}),
 			want: "",
