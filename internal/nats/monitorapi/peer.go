@@ -17,12 +17,12 @@ func PeerID(server string) string {
 	return id.String()
 }
 
-// IDOfPeer returns the peer ID for a Peer.Name, which can be a placeholder.
-func IDOfPeer(name string) string {
-	if _, id, placeholder := strings.Cut(name, "(peerID: "); placeholder {
-		return strings.TrimSuffix(id, ")")
+// WithPeerID returns a Peer.Name followed by its ID. A placeholder already has that form.
+func WithPeerID(name string) string {
+	if strings.Contains(name, "(peerID: ") {
+		return name
 	}
-	return PeerID(name)
+	return name + " (peerID: " + PeerID(name) + ")"
 }
 
 // IsPeer reports whether a Peer.Name refers to the server. A process that has never been connected to that server

@@ -119,13 +119,8 @@ func distinctPeers(peers, known []string) []string {
 	return slices.Compact(peers)
 }
 
-// MetaPeersExcept counts a supercluster's MetaMembers other than the given servers, and how many of those are online.
-// Both are zero without a gateway.
+// MetaPeersExcept counts the MetaMembers other than the given servers, and how many of those are online.
 func (v *Verdict) MetaPeersExcept(servers ...string) (others, online int) {
-	if len(v.MetaPeers) == 0 {
-		return 0, 0
-	}
-
 	for _, peer := range v.MetaMembers {
 		if slices.ContainsFunc(servers, func(server string) bool { return monitorapi.IsPeer(peer, server) }) {
 			continue

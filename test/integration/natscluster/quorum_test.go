@@ -42,10 +42,10 @@ func (l *lab) evictionLimit() int {
 	return env.Get(l, "demo", &policyv1.PodDisruptionBudget{}).Spec.MaxUnavailable.IntValue()
 }
 
-// removeAdvisedPeer follows the supercluster guide for the peer ID in the wait, as the generated system user.
+// removeAdvisedPeer follows the supercluster guide for the first peer ID in the wait, as the generated system user.
 func (l *lab) removeAdvisedPeer(w common.Wait) {
 	l.Helper()
-	id := regexp.MustCompile(`peer ID (\w+)`).FindStringSubmatch(fmt.Sprint(w.Remedies))
+	id := regexp.MustCompile(`peerID: (\w+)`).FindStringSubmatch(fmt.Sprint(w.Remedies))
 	l.Expect(id).NotTo(gomega.BeEmpty())
 
 	key, err := nkeys.FromSeed(env.Get(l, "demo-system-user", &corev1.Secret{}).Data[render.KeySeed])
@@ -110,7 +110,7 @@ func TestSuperclusterHasOneQuorum(t *testing.T) {
 		o.SetAnnotations(map[string]string{v1beta1.AnnotationForceStep: "demo-2"})
 	})
 	l.until("demo", "waiting after the forced step", func(c *v1beta1.NatsCluster) bool {
-		return quorumWait(c).Operation == "RollingRestart" && quorumWait(c).Step == "demo-2"
+		return quorumWait(c).Operation == "RollingRestart" && quorumWait(c).Done == 1
 	})
 
 	for _, count := range []string{"3 of 5", "3 of 4"} {

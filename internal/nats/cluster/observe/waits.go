@@ -5,6 +5,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -52,7 +53,7 @@ func CheckQuorum(verdict settled.Verdict, servers ...string) wait.Wait {
 	if !slices.ContainsFunc(servers, verdict.NeededForMetaQuorum) {
 		return wait.Wait{}
 	}
-	return GateQuorum.Closedf("only %s, so stopping another would stop the JetStream API", verdict.DescribeMetaQuorum()).
+	return GateQuorum.Closedf("only %s, so the JetStream API cannot spare another", verdict.DescribeMetaQuorum()).
 		With(QuorumRemedies(verdict)...)
 }
 
@@ -64,8 +65,8 @@ func QuorumRemedies(verdict settled.Verdict) []wait.Remedy {
 		return []wait.Remedy{restore}
 	}
 
-	remove := wait.Do(`If they are gone for good, follow "Remove deleted servers from the meta group" in the ` +
-		"supercluster guide, starting with peer ID " + monitorapi.IDOfPeer(foreign[0]))
+	remove := wait.Do(`For each one that is gone for good, follow "Remove deleted servers from the meta group" in the ` +
+		"supercluster guide: " + msgfmt.Names(lists.Map(foreign, monitorapi.WithPeerID)))
 	return []wait.Remedy{restore, remove.Discarding(loss.Whole("any stream that is only on", msgfmt.Names(foreign)))}
 }
 

@@ -302,8 +302,8 @@ func (s *session) describeRecreation() string {
 		return fmt.Sprintf("The %s was deleted outside Kubernetes. The controller created it again.", s.Title())
 	}
 	return fmt.Sprintf("The %s was gone, probably because it was unused for its inactiveThreshold of %s. "+
-		"The controller created it again, without its position. To keep it, raise or remove inactiveThreshold, "+
-		"here or in the stream's consumerLimits.", s.Title(), s.seen.inactiveThreshold)
+		"The controller created it again, without its position. To keep it, set a higher spec.inactiveThreshold, "+
+		"after raising the one in the stream's consumerLimits, if any.", s.Title(), s.seen.inactiveThreshold)
 }
 
 // recordChange remembers the server's reply to a creation or an update.

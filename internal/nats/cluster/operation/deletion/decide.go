@@ -127,7 +127,8 @@ func (in Input) checkQuorum(servers observe.Servers) Plan {
 	others, online := in.Settled.MetaPeersExcept(own...)
 	total := len(in.Settled.MetaMembers)
 	keepsMajority := 2*online > total
-	if others == 0 || keepsMajority {
+	hasOtherMembers := len(in.Settled.MetaPeers) > 0 && others > 0 // without a gateway, the others are deleted servers
+	if !hasOtherMembers || keepsMajority {
 		return Plan{Action: RemoveFinalizer}
 	}
 

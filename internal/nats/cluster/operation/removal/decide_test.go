@@ -542,8 +542,7 @@ func TestSpareServer(t *testing.T) {
 func TestRemovalKeepsSuperclusterQuorum(t *testing.T) {
 	for offline, want := range map[string]Action{"a b": RemovePeer, "a b c": ""} {
 		in := given(phase(v1beta1.RemovalRemoved))
-		in.Settled.MetaPeers = strings.Fields("a b c q-0 q-1 q-2 q-3")
-		in.Settled.MetaMembers = in.Settled.MetaPeers
+		in.Settled.MetaMembers = strings.Fields("a b c q-0 q-1 q-2 q-3")
 		in.Settled.MetaOffline = strings.Fields(offline)
 		if plan := Decide(in, now); plan.Action != want || strings.Contains(plan.Wait.Cause, "3 of 6") != (want == "") {
 			t.Errorf("with %s offline: %+v", offline, plan)

@@ -268,7 +268,7 @@ func (v *view) postponeRemedies(server observe.Server) []wait.Remedy {
 	return []wait.Remedy{mark.Withdraw(advice)}
 }
 
-// checkQuorum blocks if the meta group of a supercluster would have no majority online after the removal.
+// checkQuorum blocks if offline servers outside this cluster would leave the meta group no majority after the removal.
 func (v *view) checkQuorum() wait.Wait {
 	others, online := v.Settled.MetaPeersExcept(v.server.Name)
 	keepsMajority := 2*online > others

@@ -321,9 +321,11 @@ func journal(in Input, servers observe.Servers, waiting []Step, plan Plan, now m
 	return next
 }
 
-// onlyStays reports whether the next step waits, and only for the reasons of mustStay.
+// onlyStays reports whether the next step waits, and only for the quorum or the reasons of mustStay.
 func onlyStays(plan Plan) bool {
-	isReason := func(w wait.Wait) bool { return IsUnschedulable(w) || w.Gate == apply.GateNames }
+	isReason := func(w wait.Wait) bool {
+		return IsUnschedulable(w) || w.Gate == apply.GateNames || w.Gate == observe.GateQuorum
+	}
 	return len(plan.Gates) > 0 && lists.All(plan.Gates, isReason)
 }
 

@@ -10,6 +10,7 @@ import (
 
 func TestRestartKeepsTheQuorumOfASupercluster(t *testing.T) {
 	both := []string{"far-0", "far-1"}
+	force := func(in *Input) { in.Force = "demo-2" }
 	begun := journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})
 	for name, tc := range map[string]struct {
 		in               Input
@@ -20,7 +21,7 @@ func TestRestartKeepsTheQuorumOfASupercluster(t *testing.T) {
 		"one to spare":    {in: newInput(), offline: []string{"far-0"}, restarts: true},
 		"bare majority":   {in: newInput(), offline: both, closed: true},
 		"only journalled": {in: newInput(begun), offline: both, closed: true},
-		"forced":          {in: newInput(func(in *Input) { in.Force = "demo-2" }), offline: both, closed: true, restarts: true},
+		"forced":          {in: newInput(force), offline: both, closed: true, restarts: true},
 		"a crashing server gets its fix": {
 			in:      newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, crashes))),
 			offline: both, restarts: true,
