@@ -281,7 +281,7 @@ func TestJudge(t *testing.T) {
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonMembersOffline, Servers: []string{"c"}}},
 			},
 		},
-		"a non-target member counts for streams but not for the meta group": {
+		"a non-target member unsettles streams but not the meta group": {
 			servers: []Server{
 				up("a", groupReport(metaGroup, "a", offline("x"), behind("y")),
 					groupReport(ordersStream, "a", behind("y"), behind("x"))),
@@ -289,6 +289,7 @@ func TestJudge(t *testing.T) {
 			want: Verdict{
 				Reason:  v1beta1.ReasonGroupsCatchingUp,
 				Message: "1 Raft group has a member on x, y that is not current", MetaLeader: "a",
+				MetaMembers: []string{"a", "x", "y"}, MetaOffline: []string{"x", "y"},
 				Groups: []Unsettled{
 					{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"x", "y"}},
 				},
