@@ -82,8 +82,8 @@ func (o Observation) mergeWithRemote(answers []answering) []merged {
 	return groups
 }
 
-// metaPeers returns Verdict.MetaPeers and Verdict.MetaOffline. It needs no leader, because followers also list the
-// members.
+// metaPeers returns Verdict.MetaPeers, and those that any server reports as offline. It needs no leader, because
+// followers also list the members.
 func metaPeers(answers []answering) (names, offline []string) {
 	for _, answer := range answers {
 		i := slices.IndexFunc(answer.Reports, Report.isMeta)
@@ -119,9 +119,9 @@ func distinctPeers(peers, known []string) []string {
 	return slices.Compact(peers)
 }
 
-// MetaPeersExcept counts the MetaPeers other than the given servers, and how many of those are online.
+// MetaPeersExcept counts the MetaMembers other than the given servers, and how many of those are online.
 func (v *Verdict) MetaPeersExcept(servers ...string) (others, online int) {
-	for _, peer := range v.MetaPeers {
+	for _, peer := range v.MetaMembers {
 		if slices.ContainsFunc(servers, func(server string) bool { return monitorapi.IsPeer(peer, server) }) {
 			continue
 		}

@@ -125,9 +125,10 @@ func (in Input) checkServers() Plan {
 func (in Input) checkQuorum(servers observe.Servers) Plan {
 	own := servers.Names()
 	others, online := in.Settled.MetaPeersExcept(own...)
-	total := len(in.Settled.MetaPeers)
+	total := len(in.Settled.MetaMembers)
 	keepsMajority := 2*online > total
-	if others == 0 || keepsMajority {
+	hasOtherMembers := len(in.Settled.MetaPeers) > 0 && others > 0 // without a gateway, the others are deleted servers
+	if !hasOtherMembers || keepsMajority {
 		return Plan{Action: RemoveFinalizer}
 	}
 

@@ -28,8 +28,6 @@ var (
 	gateEnough = wait.Gate{Name: "EnoughServers"}
 	// GateConnected waits for the controller to connect as the system user.
 	GateConnected = wait.Gate{Name: "SystemUserConnected", Patience: wait.Startup}
-	// gateQuorum waits for the meta group to have a majority online without the server that leaves.
-	gateQuorum = wait.Gate{Name: "QuorumWithoutServer", Patience: wait.Startup}
 	// gateAccounts waits for the missing accounts of a server that leaves, without which its streams cannot move.
 	gateAccounts = wait.Gate{Name: "AccountsRestored"}
 	// gateRecovered waits for a server that leaves, but cannot start, to be repaired or given up.
@@ -270,16 +268,15 @@ func (v *view) postponeRemedies(server observe.Server) []wait.Remedy {
 	return []wait.Remedy{mark.Withdraw(advice)}
 }
 
-// checkQuorum blocks if the meta group of a supercluster would have no majority online after the removal.
+// checkQuorum blocks if offline servers outside this cluster would leave the meta group no majority after the removal.
 func (v *view) checkQuorum() wait.Wait {
 	others, online := v.Settled.MetaPeersExcept(v.server.Name)
 	keepsMajority := 2*online > others
 	if others == 0 || keepsMajority {
 		return wait.Wait{}
 	}
-	return gateQuorum.Closedf("only %d of %d meta group servers would be online, which stops the JetStream API",
-		online, others).With(
-		wait.Do("Restore the offline servers, or remove them from the meta group: " + msgfmt.Names(v.Settled.MetaOffline)))
+	return observe.GateQuorum.Closedf("only %d of %d meta group servers would be online, which stops the JetStream API",
+		online, others).With(observe.QuorumRemedies(v.Settled)...)
 }
 
 // checkStreamsListed blocks while a responding server may store streams that it does not report.

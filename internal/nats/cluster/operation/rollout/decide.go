@@ -321,9 +321,11 @@ func journal(in Input, servers observe.Servers, waiting []Step, plan Plan, now m
 	return next
 }
 
-// onlyStays reports whether the next step waits, and only for the reasons of mustStay.
+// onlyStays reports whether the next step waits, and only for the quorum or the reasons of mustStay.
 func onlyStays(plan Plan) bool {
-	isReason := func(w wait.Wait) bool { return IsUnschedulable(w) || w.Gate == apply.GateNames }
+	isReason := func(w wait.Wait) bool {
+		return IsUnschedulable(w) || w.Gate == apply.GateNames || w.Gate == observe.GateQuorum
+	}
 	return len(plan.Gates) > 0 && lists.All(plan.Gates, isReason)
 }
 
@@ -359,7 +361,8 @@ func (v view) closedGates() []wait.Wait {
 	return wait.Check(v, checkSettled, checkReadyAndLogins, checkTargetRevision, checkStreamsKept,
 		func(v view) wait.Wait { return v.Damage[v.next] },
 		func(v view) wait.Wait { return v.Unschedulable[v.next] },
-		func(v view) wait.Wait { return v.checkNames(v.next) })
+		func(v view) wait.Wait { return v.checkNames(v.next) },
+		func(v view) wait.Wait { return observe.CheckQuorum(v.Settled, v.next) })
 }
 
 // journalName returns status.rollout.gate.waitingFor, which has one name for each check.
@@ -368,7 +371,7 @@ func journalName(gate wait.Gate) v1beta1.GateName {
 	case observe.GateLockout, observe.GateAdmitted, step.GateTurn, scheduling.GateFits, scheduling.GateNode,
 		apply.GateNames:
 		return v1beta1.GateReady
-	case damage.GateCompared, observe.GateChecked:
+	case damage.GateCompared, observe.GateChecked, observe.GateQuorum:
 		return v1beta1.GateSettled
 	case observe.GateListed, damage.GateRepaired:
 		return v1beta1.GateEvacuated
