@@ -61,7 +61,7 @@ func measureGarage(b *testing.B) {
 	load := must.Return(env.StartLedger(f.ctx, garage, "--rate=1", "--writers=2"))(f)
 
 	f.stage("steady", f.compareSteadyState)
-	f.stage("verify", f.verify)
+	f.stage("verify", func() error { return f.holdfast("verify", garageenv.Name, "--yes") })
 	f.stage("backup", func() error {
 		return f.backUp("all", `garage: [{clusterRef: {name: garage}, buckets: {exclude: [ledger]}}]`)
 	})

@@ -170,16 +170,6 @@ func (f *fixture) backUp(schedule, source string) error {
 	return f.holdfast("backup", schedule)
 }
 
-// verify accepts an inconclusive result. The watcher counts it as an alarm, unless a busy work queue explains it.
-func (f *fixture) verify() error {
-	const inconclusive = 3
-	err := f.holdfast("verify", f.cluster.GetName(), "--yes")
-	if exit, hasExited := errors.AsType[*exec.ExitError](err); hasExited && exit.ExitCode() == inconclusive {
-		return nil
-	}
-	return err
-}
-
 // rollOut compares a rolling restart with the time in which a server was not ready.
 func (f *fixture) rollOut() error {
 	begun := time.Now()

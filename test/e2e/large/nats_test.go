@@ -227,6 +227,16 @@ func (f *natsFixture) timePublish(subject string) time.Duration {
 	return time.Since(begun)
 }
 
+// verify accepts an inconclusive result. The watcher counts it as an alarm, unless a busy work queue explains it.
+func (f *natsFixture) verify() error {
+	const inconclusive = 3
+	err := f.holdfast("verify", f.cluster.GetName(), "--yes")
+	if exit, hasExited := errors.AsType[*exec.ExitError](err); hasExited && exit.ExitCode() == inconclusive {
+		return nil
+	}
+	return err
+}
+
 // compareCopies backs up the busy bucket with the stock tool, and then with a Job, whose time includes its start.
 func (f *natsFixture) compareCopies() error {
 	program := cmp.Or(os.Getenv("HOLDFAST_NATS_CLI"), "nats")

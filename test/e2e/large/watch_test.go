@@ -90,7 +90,7 @@ func (f *fixture) timeWhile(holds func() bool) (stop func() time.Duration) {
 	var total time.Duration
 	last := time.Now()
 	stopSampling := f.every(time.Second/2, func() {
-		if holds() {
+		if holds() && f.ctx.Err() == nil { // an interrupted sample is empty
 			total += time.Since(last)
 		}
 		last = time.Now()

@@ -14,10 +14,12 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // The consumers have one replica each, so no server has them all.
 func TestDefaultLimitOfConsumersIsReported(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	const defaultLimit = 1000
 	l := start(t)
