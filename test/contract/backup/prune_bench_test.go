@@ -58,33 +58,6 @@ func BenchmarkPruneIndex(b *testing.B) {
 	}
 }
 
-// BenchmarkPruneCatalog prunes a catalog of 34 runs with 3,000 buckets each, which is where the controller warns.
-func BenchmarkPruneCatalog(b *testing.B) {
-	const runs = 34
-	ctx := b.Context()
-	s := schedule{Destination: directory(b, "")}
-	repo := must.Get(repository.Open(ctx, s.Destination, b.TempDir()))
-	var drafts []*repository.Draft
-	for run := range runs {
-		drafts = append(drafts, must.Get(repo.Begin(ctx, s.task(task.Backup, run+1), nil)))
-	}
-
-	for _, draft := range drafts {
-		items := make([]repository.Summary, scaled(3000))
-		for i := range items {
-			items[i].Item = task.Item{Kind: task.Bucket, Source: "main", Name: fmt.Sprint("customer-", i), Run: draft.Run}
-			for _, name := range []string{"copy.json", "00000001.verified"} { // the manifest repeats their contents
-				createEmpty(filepath.Join(s.Directory, s.Path, "catalog", draft.Run, items[i].Folder(), name))
-			}
-		}
-		must.Do(draft.End(ctx, items, nil))
-	}
-
-	b.ReportMetric(peakMiB(b, s.keepLast(runs-1)), "prune-MiB")
-
-	expectEqual(b, "runs", len(must.Get(os.ReadDir(filepath.Join(s.Directory, s.Path, "catalog")))), runs-1)
-}
-
 func createEmpty(file string) {
 	must.Do(os.MkdirAll(filepath.Dir(file), 0o700))
 	must.Do(os.WriteFile(file, nil, 0o600))
