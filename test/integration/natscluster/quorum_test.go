@@ -90,8 +90,10 @@ func TestSuperclusterHasOneQuorum(t *testing.T) {
 	l.Expect(condition(l.cluster("demo"), v1beta1.ConditionSettled).Message).To(gomega.ContainSubstring("3 of 5"))
 	l.Eventually(l.evictionLimit).Should(gomega.BeZero())
 
+	dryRun := client.NewDryRunClient(l.Client)
 	plugin := &clustercontroller.Reconciler{
-		Client: l.Client, Live: l.Client, Monitor: monitorapi.Client{}, Clock: clock.RealClock{},
+		Client: dryRun, Live: dryRun, Monitor: monitorapi.Client{}, Clock: clock.RealClock{},
+		System: observe.Pooled(l.systemPool()), Namespace: controllerNamespace, Exporter: exporter,
 	}
 	groups, err := plugin.Replicas(t.Context(), l.cluster("demo"))
 	l.Must(err)
@@ -99,7 +101,10 @@ func TestSuperclusterHasOneQuorum(t *testing.T) {
 	l.Expect(groups[0].Down()).To(gomega.ConsistOf("east-0", "east-1"))
 
 	restart := func(s *v1beta1.NatsClusterSpec) { s.Gateway.Discovery = v1beta1.DiscoveryGossip }
-	l.Expect(fmt.Sprint(l.previewChange(restart))).To(gomega.ContainSubstring("QuorumWithoutServer: only 3 of 5"))
+	edited := l.cluster("demo")
+	restart(&edited.Spec)
+	l.Expect(fmt.Sprint(plugin.Preview(t.Context(), edited))).
+		To(gomega.ContainSubstring("QuorumWithoutServer: only 3 of 5"))
 
 	from := l.mark()
 	l.change("demo", restart)

@@ -13,6 +13,7 @@ import (
 
 // The stream's limit applies to a consumer that has no threshold in its spec.
 func TestExpiryNamesTheInheritedThreshold(t *testing.T) {
+	tier.FullOnly(t)
 	f := start(t)
 	f.createSynced("Stream", "s", "consumerLimits: {inactiveThreshold: 2s}")
 
