@@ -6129,48 +6129,6 @@ spec:
                 maximum: 2147483647
                 minimum: 0
                 type: integer
-              grownVolumes:
-                description: |-
-                  grownVolumes are the lost volumes that were larger than the spec requests, until their replacements are in use.
-                  This field is internal.
-                items:
-                  description: GrownVolume is a volume that is larger than the spec
-                    requests.
-                  properties:
-                    member:
-                      description: member is the server or node that uses it.
-                      maxLength: 253
-                      minLength: 1
-                      type: string
-                    requested:
-                      anyOf:
-                      - type: integer
-                      - type: string
-                      description: requested, if set, limits the record to a spec
-                        that requests this size.
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
-                      x-kubernetes-int-or-string: true
-                      maxLength: 64
-                    size:
-                      anyOf:
-                      - type: integer
-                      - type: string
-                      description: size is the size that its replacement gets.
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
-                      x-kubernetes-int-or-string: true
-                      maxLength: 64
-                    volume:
-                      description: volume is its name, if the member can have several.
-                      maxLength: 253
-                      minLength: 1
-                      type: string
-                  required:
-                  - member
-                  - size
-                  type: object
-                maxItems: 320
-                type: array
-                x-kubernetes-list-type: atomic
               health:
                 description: health is the cluster health that Garage reports.
                 properties:

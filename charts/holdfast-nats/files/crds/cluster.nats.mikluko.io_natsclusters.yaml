@@ -4308,43 +4308,29 @@ spec:
                 minProperties: 1
                 properties:
                   grownVolumes:
-                    description: |-
-                      grownVolumes are the volumes that are larger than the spec requests, for example because of a volume autoscaler.
-                      Each size also determines that server's default maxFileStore.
+                    description: grownVolumes are the volumes that are larger than
+                      the spec requests, for example because of a volume autoscaler.
                     items:
                       description: GrownVolume is a volume that is larger than the
                         spec requests.
                       properties:
-                        member:
-                          description: member is the server or node that uses it.
+                        server:
+                          description: server is the name of the server that uses
+                            it.
                           maxLength: 253
                           minLength: 1
                           type: string
-                        requested:
-                          anyOf:
-                          - type: integer
-                          - type: string
-                          description: requested, if set, limits the record to a spec
-                            that requests this size.
-                          pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
-                          x-kubernetes-int-or-string: true
-                          maxLength: 64
                         size:
                           anyOf:
                           - type: integer
                           - type: string
-                          description: size is the size that its replacement gets.
+                          description: size determines the server's default maxFileStore,
+                            and the size of its next volume.
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                           x-kubernetes-int-or-string: true
                           maxLength: 64
-                        volume:
-                          description: volume is its name, if the member can have
-                            several.
-                          maxLength: 253
-                          minLength: 1
-                          type: string
                       required:
-                      - member
+                      - server
                       - size
                       type: object
                     maxItems: 320
