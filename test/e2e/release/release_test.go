@@ -24,7 +24,7 @@ import (
 )
 
 // earlierCommit is the version from which the operators are upgraded. Set it to each release once that is published.
-const earlierCommit = "c232f4517a1e981e5042ccf665d8c9cebbc6545a"
+const earlierCommit = "5af5dfb2442afebfdb94bd088b1398184126e661"
 
 var systems = []framework.System{framework.NATS().With("jetstream"), framework.Garage()}
 
