@@ -218,6 +218,10 @@ linters:
       - path: ^api/
         linters: [kubeapilinter]
         text: field (NatsClusterSpec\.Resources|Auth\.TrustRef|LeafRemote\.\w+Ref|VolumeClaimTemplate\.Spec|(Gate|Removal|Repair)Status\.Since|RemovalScan\.Since|Examination\.StartedAt) (has a valid zero value|should have the omitempty tag)
+      # Nor does it see that of api/common. An empty GroupReference means the meta group.
+      - path: ^api/nats/
+        linters: [kubeapilinter]
+        text: (StaticAuthCallout\.Timeout|ConnectionTLS\.ClientCertificate|ClientCertificate\.SecretRef) has a valid zero value|PartialScan\.Unverified is an array
       # The same exceptions for Garage. The linter also skips embedded structs and types from other packages.
       - path: ^api/garage/
         linters: [kubeapilinter]

@@ -105,19 +105,19 @@ type Share struct {
 // Distribute gives each bucket to one key, if possible to one that already has it. Every key has a share, which can be
 // empty.
 func Distribute(keys []adminapi.Key, buckets []string) []Share {
-	shares := make([]Share, len(keys))
-	holders := map[string]*Share{}
+	shares := make([]Share, 0, len(keys))
+	shareOf := map[string]int{}
 	for i, key := range keys {
-		shares[i].Key = key
+		shares = append(shares, Share{Key: key})
 		for _, bucket := range key.Buckets {
-			holders[bucket.ID] = &shares[i]
+			shareOf[bucket.ID] = i
 		}
 	}
 
 	var added []string
 	for _, id := range buckets {
-		if holder := holders[id]; holder != nil {
-			holder.Buckets = append(holder.Buckets, id)
+		if i, found := shareOf[id]; found {
+			shares[i].Buckets = append(shares[i].Buckets, id)
 		} else {
 			added = append(added, id)
 		}

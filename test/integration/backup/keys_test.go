@@ -63,9 +63,9 @@ func (f *fixture) runController(user *rest.Config, garage http.RoundTripper) (st
 	}).Setup)
 }
 
-// holdBackup starts a backup, and returns the task of its Job, which does not run before finishBackup.
-func (f *fixture) holdBackup(name, of string) task.Task {
-	return f.heldTask(task.Backup, func() { f.create(f.home, backup, name, "scheduleName: %s", of) })
+// holdBackup starts a nightly backup, and returns the task of its Job, which does not run before finishBackup.
+func (f *fixture) holdBackup(name string) task.Task {
+	return f.heldTask(task.Backup, func() { f.create(f.home, backup, name, "scheduleName: nightly") })
 }
 
 func (f *fixture) finishBackup(name string) {
@@ -133,7 +133,7 @@ func TestScheduleKeyWorksOnlyDuringItsJobs(t *testing.T) {
 	forbidden := gomega.MatchError(gomega.ContainSubstring("403"))
 	f := startWithBuckets(t, "photos", "private")
 	f.runController(f.controllerUser(), nil)
-	first := f.holdBackup("first", "nightly")
+	first := f.holdBackup("first")
 	key := first.Garage[0]
 	f.Expect(bucketOf(key, "private").Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("private"))
 	f.finishBackup("first")
@@ -145,14 +145,14 @@ func TestScheduleKeyWorksOnlyDuringItsJobs(t *testing.T) {
 		Permissions: adminapi.Permissions{Write: true},
 	}))(f)
 	f.In(f.home).Await(schedule, "nightly", "Ready", v1alpha1.ReasonOnDemand)
-	f.Expect(f.holdBackup("second", "nightly").Garage[0].S3).To(gomega.Equal(key.S3))
+	f.Expect(f.holdBackup("second").Garage[0].S3).To(gomega.Equal(key.S3))
 	f.Expect(bucketOf(key, "photos").Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("photos"))
 	f.Expect(bucketOf(key, "photos").Put(ctx, f.garage, "b", nil)).To(forbidden, "a permission added by hand")
 	f.Expect(bucketOf(key, "private").List(ctx, f.garage)).Error().To(forbidden, "a deselected bucket")
 	f.finishBackup("second")
 
 	f.clock.skew.Add(int64(keyplan.Lifetime))
-	replaced := f.holdBackup("third", "nightly")
+	replaced := f.holdBackup("third")
 	f.Expect(f.admin.GetKey(ctx, key.S3.AccessKeyID)).Error().To(gomega.MatchError(adminapi.ErrNoSuchKey))
 	f.finishBackup("third")
 	f.awaitKeysRefused(replaced)
@@ -162,7 +162,7 @@ func TestScheduleKeyIsNotShared(t *testing.T) {
 	tier.FullOnly(t)
 	f := startWithBuckets(t, "photos")
 	f.runController(f.controllerUser(), nil)
-	first := f.holdBackup("first", "nightly")
+	first := f.holdBackup("first")
 	f.finishBackup("first")
 
 	f.heldTask(task.Restore, func() {
@@ -181,12 +181,12 @@ func TestScheduleKeyIsNotShared(t *testing.T) {
 	nightly.ResourceVersion = ""
 	f.Must(f.Client.Create(t.Context(), &nightly))
 	f.await(f.home, schedule, "nightly", v1alpha1.ReasonOnDemand)
-	f.holdBackup("successor", "nightly")
+	f.holdBackup("successor")
 	f.awaitKeysRefused(first)
 	f.finishBackup("successor")
 
 	f.clock.skew.Add(int64(2 * keyplan.Lifetime))
-	f.holdBackup("later", "nightly")
+	f.holdBackup("later")
 	f.Expect(f.backupKeys()).To(gomega.HaveLen(1), "the key of the deleted schedule is deleted")
 	f.finishBackup("later")
 }
@@ -214,11 +214,11 @@ func TestRepeatedRevocationLeavesTheNextJobItsKey(t *testing.T) {
 	tier.FullOnly(t)
 	f := startWithBuckets(t, "photos")
 	f.runController(f.controllerUser(), nil)
-	f.holdBackup("first", "nightly")
+	f.holdBackup("first")
 	journal := f.backup(f.home, "first").Credentials
 	f.finishBackup("first")
 	f.clock.skew.Add(int64(time.Hour))
-	second := f.holdBackup("second", "nightly")
+	second := f.holdBackup("second")
 
 	var first v1alpha1.HoldfastBackup
 	f.Get("first", &first)

@@ -128,7 +128,7 @@ func TestLaterBackupSendsNoRequestForEachBucket(t *testing.T) {
 	f.finishBackup("first")
 	garage.take()
 
-	work := f.holdBackup("second", "nightly")
+	work := f.holdBackup("second")
 	f.finishBackup("second")
 
 	calls, _ := garage.take()

@@ -18,12 +18,10 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
-// gone returns a check that the named NatsCluster no longer exists.
-func (l *lab) gone(name string) func() bool {
-	return func() bool {
-		err := l.Client.Get(l.Context(), l.Key(name), &v1beta1.NatsCluster{})
-		return err != nil && client.IgnoreNotFound(err) == nil
-	}
+// isGone reports whether the NatsCluster demo no longer exists.
+func (l *lab) isGone() bool {
+	err := l.Client.Get(l.Context(), l.Key("demo"), &v1beta1.NatsCluster{})
+	return err != nil && client.IgnoreNotFound(err) == nil
 }
 
 // forceDelete deletes a NatsCluster regardless of its streams.
@@ -80,13 +78,13 @@ func TestDeletionGuard(t *testing.T) {
 	if err := js.DeleteStream(t.Context(), "KEEP"); err != nil {
 		t.Fatal(err)
 	}
-	l.Consistently(l.gone("demo")).WithTimeout(12 * time.Second).Should(gomega.BeFalse())
+	l.Consistently(l.isGone).WithTimeout(12 * time.Second).Should(gomega.BeFalse())
 	if got := l.processes(); !cmp.Equal(before, got) {
 		t.Errorf("servers were stopped: %v before, %v after", before, got)
 	}
 
 	thaw()
-	l.Eventually(l.gone("demo")).Should(gomega.BeTrue())
+	l.Eventually(l.isGone).Should(gomega.BeTrue())
 }
 
 func TestForceDeleteWithAnotherValueIsReportedAndIgnored(t *testing.T) {
@@ -103,7 +101,7 @@ func TestForceDeleteWithAnotherValueIsReportedAndIgnored(t *testing.T) {
 		To(gomega.ContainSubstring(`the value "no" of %s has no effect`, v1beta1.AnnotationForceDelete))
 
 	l.annotate(v1beta1.AnnotationForceDelete, "true")
-	l.Eventually(l.gone("demo")).Should(gomega.BeTrue())
+	l.Eventually(l.isGone).Should(gomega.BeTrue())
 }
 
 // Deletion is immediate if the cluster has no streams, never ran, or is force-deleted.

@@ -58,7 +58,7 @@ func (l *lab) orphan() {
 	l.Helper()
 	l.Expect(l.Client.Delete(l.Context(), l.cluster("demo"), client.PropagationPolicy(metav1.DeletePropagationOrphan))).
 		To(gomega.Succeed())
-	l.Eventually(l.gone("demo")).Should(gomega.BeTrue())
+	l.Eventually(l.isGone).Should(gomega.BeTrue())
 }
 
 // untilTakenBack waits until demo is steady and controls every child, and checks that the same processes still run.
