@@ -16,7 +16,7 @@ import (
 const Current = 1
 
 // Gate waits for an operator that can read the records which a newer one has kept with the data.
-var Gate = wait.Gate{Name: "RecordFormatSupported"}
+var Gate = wait.Gate{Name: "RecordFormatSupported", Reason: "NewerRecordFormat"}
 
 // Of returns the format of a JSON record, whatever its other fields are. It returns 0 if the record states none.
 func Of(record string) int {

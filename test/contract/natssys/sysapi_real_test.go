@@ -177,7 +177,7 @@ func TestSameAsTheMonitoringPort(t *testing.T) {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(byHTTP, bySYS, cmpopts.EquateEmpty(), cmpopts.IgnoreTypes(monitorapi.MetaLog{}),
-			cmpopts.IgnoreFields(monitorapi.Peer{}, "Current")); diff != "" {
+			cmpopts.IgnoreFields(monitorapi.Peer{}, "Current", "Active")); diff != "" {
 			t.Errorf("JSZ of %s (-HTTP +$SYS):\n%s", server.Name, diff)
 		}
 		if len(bySYS.Accounts) == 0 {

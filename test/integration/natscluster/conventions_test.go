@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/recordformat"
 )
 
 // versions holds every version that the lab's NatsClusters have had, in order.
@@ -99,6 +100,7 @@ var statuses = map[string]map[string]metav1.ConditionStatus{
 
 		v1beta1.ReasonMaintenanceSuspended:       metav1.ConditionFalse,
 		v1beta1.ReasonGatewayWithoutTLS:          metav1.ConditionFalse,
+		recordformat.Gate.Reason:                 metav1.ConditionFalse,
 		v1beta1.ReasonWaitingForMembers:          metav1.ConditionTrue,
 		v1beta1.ReasonEncryptionKeyChanged:       metav1.ConditionFalse,
 		v1beta1.ReasonOwnMetaGroup:               metav1.ConditionFalse,
