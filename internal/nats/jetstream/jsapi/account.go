@@ -16,13 +16,9 @@ type Account struct {
 // Usage describes an account, or one of its tiers.
 type Usage struct {
 	// Memory and Storage are the stored bytes of all replicas.
-	Memory  int64 `json:"memory"`
-	Storage int64 `json:"storage"`
-	// ReservedMemory and ReservedStorage sum the max_bytes of the streams, once for each stream. Convert them to int64,
-	// because nats-server 2.10 adds -1 for each stream without a limit.
-	ReservedMemory  uint64 `json:"reserved_memory"`
-	ReservedStorage uint64 `json:"reserved_storage"`
-	Limits          Limits `json:"limits"`
+	Memory  int64  `json:"memory"`
+	Storage int64  `json:"storage"`
+	Limits  Limits `json:"limits"`
 }
 
 // Limits are in bytes or objects, and negative if there is none.

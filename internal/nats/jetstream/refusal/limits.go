@@ -15,8 +15,8 @@ type medium struct {
 	noun string
 	// accountField and streamField are in an account's limits, and serverAdvice raises the limit of the servers.
 	accountField, streamField, serverAdvice string
-	// limit and streamLimit are the account's, and negative if it has none. reserved sums the maxBytes of its streams.
-	limit, streamLimit, reserved int64
+	// limit and streamLimit are the account's, and negative if it has none.
+	limit, streamLimit int64
 }
 
 func mediumOf(stream config.Config, usage jsapi.Usage) medium {
@@ -25,7 +25,6 @@ func mediumOf(stream config.Config, usage jsapi.Usage) medium {
 			noun: "memory", accountField: "memoryStorage", streamField: "memoryMaxStreamBytes",
 			serverAdvice: "raise the NatsCluster's memory limit or spec.jetstream.limits.maxMemoryStore",
 			limit:        usage.Limits.MaxMemory, streamLimit: usage.Limits.MaxMemoryStream,
-			reserved: int64(usage.ReservedMemory),
 		}
 	}
 
@@ -33,7 +32,6 @@ func mediumOf(stream config.Config, usage jsapi.Usage) medium {
 		noun: "file storage", accountField: "diskStorage", streamField: "diskMaxStreamBytes",
 		serverAdvice: "raise the NatsCluster's volume size or spec.jetstream.limits.maxFileStore",
 		limit:        usage.Limits.MaxStorage, streamLimit: usage.Limits.MaxFileStream,
-		reserved: int64(usage.ReservedStorage),
 	}
 }
 
@@ -55,7 +53,7 @@ func (r Request) storage(ctx context.Context, _ *jsapi.Error) (cause, advice str
 		return r.serverStorage(ctx)
 	}
 
-	// Without tiers, every replica counts against the account. The server's own sum does not reflect that.
+	// Without tiers, every replica counts against the account. The server's own sum may not reflect that.
 	footprint := func(stream config.Config) int64 {
 		if account.HasTiers() {
 			return max(stream.Int("max_bytes"), 0)
@@ -98,15 +96,25 @@ func (r Request) serverStorage(ctx context.Context) (cause, advice string) {
 	}
 
 	m := mediumOf(r.Config, account.Usage)
-	others := m.reserved - max(r.Current.Int("max_bytes"), 0)
 	if r.Config.Int("max_bytes") <= 0 {
 		return "The servers have no free " + m.noun, "Delete messages, lower another stream's maxBytes, or " + m.serverAdvice
+	}
+
+	// The account's own sum counts each replica from nats-server 2.15.4, and each stream once before that.
+	var others int64
+	err = r.API.List(ctx, func(name string, other *jsapi.Info) {
+		if name != r.Name && mediumOf(other.Config, account.Usage).noun == m.noun {
+			others += max(other.Config.Int("max_bytes"), 0)
+		}
+	})
+	if err != nil {
+		return "", ""
 	}
 
 	needed := formatBytes(r.Config.Int("max_bytes"))
 	return fmt.Sprintf("The stream needs %s of %s on %s, which is not free. The account's other streams reserve %s, and "+
 			"stored messages and other accounts count too",
-			needed, m.noun, countServers(replicasOf(r.Config)), formatBytes(max(others, 0))),
+			needed, m.noun, countServers(replicasOf(r.Config)), formatBytes(others)),
 		"Lower spec.maxBytes here or on another stream, or " + m.serverAdvice
 }
 
