@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/onsi/gomega"
+	eventsv1 "k8s.io/api/events/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -19,7 +21,11 @@ func TestExpiryNamesTheInheritedThreshold(t *testing.T) {
 
 	f.create("Consumer", "idle", "streamRef: {name: s}")
 
-	f.Eventually(f.events).Should(gomega.ContainElement(gomega.ContainSubstring("inactiveThreshold of 2s")))
+	f.Eventually(func() ([]eventsv1.Event, error) {
+		var events eventsv1.EventList
+		err := f.Client.List(t.Context(), &events, client.InNamespace(f.Namespace))
+		return events.Items, err
+	}).Should(gomega.ContainElement(gomega.HaveField("Note", gomega.ContainSubstring("inactiveThreshold of 2s"))))
 }
 
 func TestExpiryIsNoticedBetweenResyncsWithoutReadingOtherConsumers(t *testing.T) {
