@@ -110,10 +110,11 @@ func (d *demo) runOnCluster(ctx context.Context) error {
 	return d.runProgram(ctx, program)
 }
 
-// tools returns the tools to prepare while the demo compiles. The warnings about any other tool reach only the log.
+// tools returns the tools to prepare while the demo compiles. A tour's warnings about any other tool reach only
+// the log. The short demo compiles nats-server later, while Garage runs.
 func (d *demo) tools() []string {
 	tools := []string{toolbox.Kubernetes, "etcd", "runc", "cni", "coredns", "helm"}
-	if d.system == "garage" || d.system == "rook" {
+	if d.system != "nats" && d.system != "backup" {
 		return tools
 	}
 	return append(tools, toolbox.NATSServer(toolbox.Newest(toolbox.NATSServers)))

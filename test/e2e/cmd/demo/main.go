@@ -113,7 +113,8 @@ type part struct {
 	run              func(context.Context, *framework.Env) error
 }
 
-// shortDemo restarts NATS and then Garage. It builds the images in the background, in the order of their use.
+// shortDemo restarts Garage and then NATS. It builds the images in the background, in the order of their use. Garage
+// comes first because it has less to compile, and its restart leaves the CPUs free for the rest.
 func shortDemo(ctx context.Context, s *summary) error {
 	nats := part{title: "NATS", namespace: natsNamespace, system: natsSystem, run: s.restartNATS}
 	garage := part{title: "Garage", namespace: garageNamespace, system: framework.GarageQuick(), run: s.restartGarage}
@@ -121,13 +122,14 @@ func shortDemo(ctx context.Context, s *summary) error {
 	if err != nil {
 		return err
 	}
+	box.Warnings = os.Stdout
 
 	ctx, cancel := context.WithCancel(ctx)
 	var building sync.WaitGroup
 	defer building.Wait()
 	defer cancel()
 	building.Go(func() {
-		refs := slices.Concat(nats.system.Images(box), []string{images.Ledger}, garage.system.Images(box))
+		refs := slices.Concat(garage.system.Images(box), []string{images.Ledger}, nats.system.Images(box))
 		_, _ = framework.BuildImages(ctx, box, refs...) // the step that needs a failed image reports the error
 	})
 
@@ -136,7 +138,7 @@ func shortDemo(ctx context.Context, s *summary) error {
 		return err
 	}
 
-	for _, p := range []part{nats, garage} {
+	for _, p := range []part{garage, nats} {
 		err := s.measure("running "+p.title+" through a restart and a power cut", func() error {
 			logf("building the images and installing the operator")
 			if err := p.prepare(ctx, env); err != nil {
