@@ -33,6 +33,9 @@ func Decide(in Input, now time.Time) Plan {
 		authorities := wanted.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities]
 		renew := need == Restart && in.canRenewEarly(server, authorities)
 		plan.Changes = append(plan.Changes, Change{Server: wanted.Name, Need: need, Reason: reason, Renew: renew})
+		if _, answers := in.Processes[wanted.Name]; need == Confirm && !answers {
+			plan.Silent = append(plan.Silent, wanted.Name)
+		}
 	}
 	return plan
 }

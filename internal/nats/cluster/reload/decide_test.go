@@ -421,3 +421,13 @@ func TestPlan(t *testing.T) {
 		t.Errorf("restarts (-want +got):\n%s", diff)
 	}
 }
+
+func TestSilentServerIsNotSaidToWaitForTheKubelet(t *testing.T) {
+	in := newInput(t).reloadRequested(time.Hour)
+	delete(in.Processes, "demo-0")
+
+	const want = "Waiting for demo-0 to respond and confirm the configuration"
+	if got := Decide(in, now).Wait("default").Cause; got != want {
+		t.Errorf("cause = %q, want %q", got, want)
+	}
+}

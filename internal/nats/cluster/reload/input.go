@@ -78,7 +78,11 @@ type Change struct {
 }
 
 // Plan has one Change for each planned server that exists, lowest ordinal first.
-type Plan struct{ Changes []Change }
+type Plan struct {
+	Changes []Change
+	// Silent has the servers that need Confirm and do not respond. They may have reloaded long ago.
+	Silent []string
+}
 
 // Of returns the change for the named server. Its Need is Nothing if the server is not in the plan.
 func (p Plan) Of(server string) Change {
@@ -122,8 +126,13 @@ func (p Plan) Wait(namespace string) wait.Wait {
 	if len(pending) == 0 {
 		return wait.Wait{}
 	}
-	return gateReloaded.Closedf("Waiting for %s to reload the configuration, which the kubelet can take two minutes to "+
-		"update", msgfmt.Names(pending)).On(pending...).With(wait.InspectPod(namespace, render.PodName(pending[0])))
+
+	reloading := gateReloaded.Closedf("Waiting for %s to reload the configuration, which the kubelet can take two "+
+		"minutes to update", msgfmt.Names(pending))
+	if len(p.Silent) == len(pending) {
+		reloading.Cause = "Waiting for " + msgfmt.Names(pending) + " to respond and confirm the configuration"
+	}
+	return reloading.On(pending...).With(wait.InspectPod(namespace, render.PodName(pending[0])))
 }
 
 // Requested reports whether the server's ConfigMap marks revision as applied by reload.
