@@ -15,46 +15,77 @@ import (
 // stream removes a message shortly after its acknowledgement, so a copy can have some that the target drops on arrival.
 //
 // The target's consumers are no evidence, because they also move past messages that expire or are purged.
+//
+// A message that has used up a consumer's max_deliver stays in the stream as a dead letter, but only because of its
+// delivery count. A cluster's snapshot has no such counts, so whatever could be a dead letter is taken for one.
 type acknowledged struct {
-	byFilter *gsl.GenericSublist[*server.ConsumerState]
+	byFilter *gsl.GenericSublist[*archivedConsumer]
+	byName   map[string]*archivedConsumer
 	count    int64
+}
+
+type archivedConsumer struct {
+	Config server.ConsumerConfig `json:"config"`
+	State  server.ConsumerState  `json:"state"`
+}
+
+func (c *archivedConsumer) retains(sequence uint64) bool {
+	_, isCounted := c.State.Redelivered[sequence]
+	return isCounted || sequence > c.State.Delivered.Stream || c.State.Pending[sequence] != nil
 }
 
 // read counts those of an archive, whose consumers precede its messages.
 func (a *acknowledged) read(from io.Reader) error {
-	*a = acknowledged{byFilter: gsl.NewSublist[*server.ConsumerState]()}
+	*a = acknowledged{byFilter: gsl.NewSublist[*archivedConsumer](), byName: map[string]*archivedConsumer{}}
 	return walk(from, func(entry backup.Item) error {
 		switch entry := entry.(type) {
 		case *backup.Consumer:
 			return a.addConsumer(entry)
 		case *backup.Message:
-			if a.includes(entry) {
-				a.count++
-			}
+			a.addMessage(entry)
 		}
 		return nil
 	})
 }
 
 func (a *acknowledged) addConsumer(entry *backup.Consumer) error {
-	var consumer struct {
-		Config server.ConsumerConfig `json:"config"`
-		State  server.ConsumerState  `json:"state"`
-	}
-	if err := json.Unmarshal(entry.Data, &consumer); err != nil {
+	consumer := &archivedConsumer{}
+	if err := json.Unmarshal(entry.Data, consumer); err != nil {
 		return err
 	}
+	if consumer.State.Redelivered == nil {
+		consumer.State.Redelivered = map[uint64]uint64{}
+	}
+	a.byName[entry.Name] = consumer
 
 	filters := consumer.Config.FilterSubjects
 	if len(filters) == 0 {
 		filters = []string{cmp.Or(consumer.Config.FilterSubject, ">")}
 	}
 	for _, filter := range filters {
-		if err := a.byFilter.Insert(filter, &consumer.State); err != nil {
+		if err := a.byFilter.Insert(filter, consumer); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (a *acknowledged) addMessage(m *backup.Message) {
+	if !a.includes(m) {
+		return
+	}
+
+	var limited *archivedConsumer
+	a.byFilter.Match(m.Subject, func(consumer *archivedConsumer) {
+		if consumer.Config.MaxDeliver > 0 && consumer.Config.AckPolicy != server.AckNone {
+			limited = consumer
+		}
+	})
+	if limited == nil {
+		a.count++
+		return
+	}
+	limited.State.Redelivered[m.Seq] = uint64(limited.Config.MaxDeliver)
 }
 
 // includes reports whether a message has consumers, and all of them have acknowledged it. The zero value includes none.
@@ -63,11 +94,19 @@ func (a *acknowledged) includes(m *backup.Message) bool {
 		return false
 	}
 
-	isAwaited := false
-	a.byFilter.Match(m.Subject, func(state *server.ConsumerState) {
-		isAwaited = isAwaited || m.Seq > state.Delivered.Stream || state.Pending[m.Seq] != nil
-	})
-	return !isAwaited
+	isRetained := false
+	a.byFilter.Match(m.Subject, func(consumer *archivedConsumer) { isRetained = isRetained || consumer.retains(m.Seq) })
+	return !isRetained
+}
+
+// addDeadLetters writes their delivery counts into a consumer's entry. The zero value has none.
+func (a *acknowledged) addDeadLetters(entry *backup.Consumer) (err error) {
+	consumer := a.byName[entry.Name]
+	if consumer == nil || len(consumer.State.Redelivered) == 0 {
+		return nil
+	}
+	entry.Data, err = editJSON(entry.Data, func(archived object) { archived["state"] = consumer.State })
+	return err
 }
 
 // readAcknowledged downloads the copy again.

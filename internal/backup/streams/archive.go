@@ -161,10 +161,12 @@ func walk(from io.Reader, visit func(backup.Item) error) error {
 	}
 }
 
-// edits are changes to an archive in the current format. Each may be nil.
+// edits are changes to an archive in the current format. Each may be zero.
 type edits struct {
 	consumer func(config object)
 	message  func(*backup.Message) error
+	// done knows the dead letters that the consumers must retain.
+	done acknowledged
 }
 
 // An entryWriter encodes an archive.
@@ -179,7 +181,8 @@ func (e edits) write(encoder entryWriter, entry backup.Item) (err error) {
 	case *backup.State:
 		return encoder.WriteState(entry.Ts, entry.State)
 	case *backup.Consumer:
-		if e.consumer != nil {
+		err = e.done.addDeadLetters(entry)
+		if err == nil && e.consumer != nil {
 			entry.Data, err = editJSON(entry.Data, func(consumer object) { e.consumer(consumer.child("config")) })
 		}
 

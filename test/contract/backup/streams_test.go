@@ -565,3 +565,35 @@ func TestCopiesOfAScheduleKeepEachOthersRuns(t *testing.T) {
 	prune.Retention.Writer = "copy"
 	expectEqual(t, "pruned runs", expectSuccess(t, prune).Removed, []string{runName(2)})
 }
+
+func TestDeadLettersSurviveARestore(t *testing.T) {
+	t.Parallel()
+	const replicas = 3
+	g := gomega.NewWithT(t)
+	ctx := t.Context()
+	accounts := startNATS(t, "", replicas)
+	source := accounts[0]
+	target := accounts[1]
+	queue := source.fill(jetstream.StreamConfig{Name: "JOBS", Retention: jetstream.WorkQueuePolicy, Replicas: replicas}, 4)
+	limited := jetstream.ConsumerConfig{Durable: "worker", MaxDeliver: 1, AckWait: time.Second}
+	worker := must.Get(queue.CreateConsumer(ctx, limited))
+
+	// Jobs 1 and 2 use up their deliveries, 3 is done, and 4 is undelivered.
+	must.Get(worker.Next())
+	must.Get(worker.Next())
+	must.Do(must.Get(worker.Next()).DoubleAck(ctx))
+	g.Eventually(func() int { return must.Get(worker.Info(ctx)).NumAckPending }, time.Minute).Should(gomega.BeZero())
+	g.Eventually(source.messages, time.Minute).WithArguments("JOBS").Should(gomega.HaveLen(3))
+	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	s.expectVerifiedBackup(t, 1)
+
+	expectSuccess(t, s.restoreStreams(1, target, "JOBS"))
+	expectEqual(t, "the next job", nextSequence(t, target, "JOBS", "worker"), 4)
+
+	// The stream's leader looks for finished messages when it wins or loses the consumer, or else after two minutes.
+	storedAfterElection := func() []string {
+		_, _ = target.Conn().Request("$JS.API.CONSUMER.LEADER.STEPDOWN.JOBS.worker", nil, time.Second)
+		return target.messages("JOBS")
+	}
+	g.Consistently(storedAfterElection, 8*time.Second, time.Second).Should(gomega.HaveLen(3))
+}
