@@ -249,6 +249,8 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 		return nil
 	}
 	if err := r.restoreSettings(ctx, routes, result.Items, found.Runs); err != nil {
+		_ = r.Revoke(ctx, sources.ExceptNone) // the Job has ended. Whatever remains is revoked by a later reconcile
+
 		r.Status.Job = before // the next reconcile reads the result again
 		return err
 	}

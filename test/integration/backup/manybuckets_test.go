@@ -37,6 +37,8 @@ type slowGarage struct {
 	calls map[string]int
 	// streak counts the requests since the last list of buckets, with which each reconcile begins.
 	streak, longestStreak int
+	// updatesAtDeletion is the number of UpdateBucket requests before the last DeleteKey.
+	updatesAtDeletion int
 }
 
 func (g *slowGarage) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -47,6 +49,9 @@ func (g *slowGarage) RoundTrip(r *http.Request) (*http.Response, error) {
 	g.streak++
 	if endpoint == "ListBuckets" {
 		g.streak = 0
+	}
+	if endpoint == "DeleteKey" {
+		g.updatesAtDeletion = g.calls["UpdateBucket"]
 	}
 	g.longestStreak = max(g.longestStreak, g.streak)
 	g.mu.Unlock()
@@ -108,7 +113,9 @@ func TestSlowPreparationContinuesInTheNextReconcile(t *testing.T) {
 	f.create(f.home, restore, "all", "scheduleName: nightly")
 	f.await(f.home, restore, "all", v1alpha1.ReasonCompleted)
 
+	f.Eventually(f.backupKeys).Should(gomega.HaveLen(1), "only the schedule's")
 	calls, longest := garage.take()
+	f.Expect(garage.updatesAtDeletion).To(gomega.BeNumerically("<", count), "the Job's key outlived it")
 	f.Expect(longest).To(gomega.BeNumerically("<", time.Minute))
 	f.Expect(calls["AllowBucketKey"]).To(gomega.Equal(count))
 	for i := range count {
