@@ -93,14 +93,15 @@ type pruner struct {
 	task   task.Task
 	now    time.Time
 	result *task.Result
-	// needed has the hashes of the inherited files of all items that loadNeededFiles has read.
+	// needed has the hashes of the inherited files of the copies that isNeeded has read.
 	needed *hashSet
+	seed   maphash.Seed
 }
 
 // Prune removes expired copies, and the files that nothing needs. It sets the result's Removed and Held. The next prune
 // finishes one that was interrupted.
 func (r *Repository) Prune(ctx context.Context, t task.Task, now time.Time, result *task.Result) error {
-	p := pruner{Repository: r, task: t, now: now, result: result, needed: &hashSet{}}
+	p := pruner{Repository: r, task: t, now: now, result: result, needed: &hashSet{}, seed: maphash.MakeSeed()}
 	// The data folders are listed before the catalog is read. A run writes its start marker before any data, so the
 	// catalog then has every listed run that is still being written.
 	stored, listErr := r.list(ctx, runsFolder)
@@ -215,7 +216,7 @@ func (catalog Catalog) canContinue(c *Copy) bool {
 	})
 }
 
-// collect removes the stored data that no entry needs. It keeps all files of an item whose needs are unknown.
+// collect removes the stored data that no entry needs. It keeps all data of an item whose needs are unknown.
 func (p pruner) collect(ctx context.Context, before Catalog, stored []string) error {
 	isKnown := map[string]bool{} // this frees the earlier catalog before the next is read
 	for _, run := range before {
@@ -237,18 +238,18 @@ func (p pruner) collect(ctx context.Context, before Catalog, stored []string) er
 	}
 
 	var unknown error
-	needs := map[string]func(string) bool{}
+	needs := map[string]*itemNeeds{}
 	keeps := func(name string) bool {
 		run, folder, _ := splitPath(name)
 		if folder == "" || catalog.entry(run, folder) != nil {
 			return true
 		}
 		if needs[folder] == nil {
-			test, err := p.loadNeededFiles(ctx, catalog, folder, pinned[folder])
-			needs[folder] = test
-			unknown = cmp.Or(unknown, err)
+			needs[folder] = catalog.needsOf(folder, pinned[folder])
 		}
-		return needs[folder](name)
+		isNeeded, err := p.isNeeded(ctx, needs[folder], name)
+		unknown = cmp.Or(unknown, err)
+		return isNeeded
 	}
 
 	for _, run := range stored {
@@ -265,28 +266,53 @@ func (catalog Catalog) entry(name, folder string) *Copy {
 	return nil
 }
 
-// loadNeededFiles returns a test for the files that the copies of an item need. After an error, the test accepts
-// every file. It keeps only hashes of their names in memory, and a collision merely retains a file.
-func (p pruner) loadNeededFiles(
-	ctx context.Context, catalog Catalog, folder string, pinned []string,
-) (func(name string) bool, error) {
-	all := func(string) bool { return true }
+// itemNeeds is the progress in finding the files that the copies of one item need.
+type itemNeeds struct {
+	// unread has the retained copies that pruner.needed does not reflect yet, oldest first.
+	unread []*Copy
+	// isUnknown is true if any file may be needed.
+	isUnknown bool
+}
+
+func (catalog Catalog) needsOf(folder string, pinned []string) *itemNeeds {
+	needs := &itemNeeds{}
 	for _, run := range pinned {
 		if c := catalog.entry(run, folder); c == nil || !c.Committed { // a restore has read the record just in time
-			return all, nil
+			needs.isUnknown = true
 		}
 	}
-
-	seed := maphash.MakeSeed()
 	for _, run := range catalog {
 		if c := run.Copies[folder]; c != nil && c.Committed {
-			if err := p.eachFile(ctx, c, func(name string) { p.needed.add(maphash.String(seed, name)) }); err != nil {
-				return all, fmt.Errorf("%w. No data of %s is pruned until that copy expires, you repair it, or you discard "+
-					"it by deleting %s", err, folder, p.stored(c.file(recordFile)))
-			}
+			needs.unread = append(needs.unread, c)
 		}
 	}
-	return func(name string) bool { return p.needed.has(maphash.String(seed, name)) }, nil
+	return needs
+}
+
+// isNeeded reports whether a copy may have inherited the file. It reads copies only until one has, so an item that has
+// lost no object takes a single one. Only hashes of the names stay in memory, and a collision merely retains a file.
+func (p pruner) isNeeded(ctx context.Context, needs *itemNeeds, name string) (bool, error) {
+	_, folder, file := splitPath(name)
+	if needs.isUnknown {
+		return true, nil
+	}
+	if file == indexFile || file == listFile { // each copy has its own
+		return false, nil
+	}
+
+	for !p.needed.has(maphash.String(p.seed, name)) {
+		if len(needs.unread) == 0 {
+			return false, nil
+		}
+		c := needs.unread[0]
+		needs.unread = needs.unread[1:]
+		if err := p.eachFile(ctx, c, func(name string) { p.needed.add(maphash.String(p.seed, name)) }); err != nil {
+			needs.isUnknown = true
+			return true, fmt.Errorf("%w. No data of %s is pruned until that copy expires, you repair it, or you discard "+
+				"it by deleting %s", err, folder, p.stored(c.file(recordFile)))
+		}
+	}
+	return true, nil
 }
 
 // eachFile visits the files that a copy has inherited.

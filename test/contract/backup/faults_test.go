@@ -367,6 +367,22 @@ func TestPruneKeepsAllDataWhileARunIsUnreadable(t *testing.T) {
 	expectEqual(t, "folders", len(must.Get(os.ReadDir(filepath.Join(s.Directory, s.Path, "runs")))), 1)
 }
 
+func TestPruneReadsOneIndexOfAnUnchangedBucket(t *testing.T) {
+	t.Parallel()
+	const runs = 4
+	g := startGarage(t)
+	source := g.bucket("source")
+	source.put("key", "content")
+	s := schedule{Destination: g.bucket("backups").asDestination(""), garage: source.asSource()}
+	for run := 1; run <= runs; run++ {
+		s.expectVerifiedBackup(t, run)
+	}
+
+	reads := g.count(http.MethodGet, "/backups/"+s.Path+"/runs/", func() { expectSuccess(t, s.keepLast(runs-1)) })
+	expectEqual(t, "indexes read", reads, 1)
+	expectSuccess(t, s.task(task.Verify, runs))
+}
+
 func TestDamagedFileDoesNotStopTheRestOfARestore(t *testing.T) {
 	t.Parallel()
 	g := startGarage(t)
