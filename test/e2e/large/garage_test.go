@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -65,7 +67,8 @@ func measureGarage(b *testing.B) {
 	f.stage("backup", func() error {
 		return f.backUp("all", `garage: [{clusterRef: {name: garage}, buckets: {exclude: [ledger]}}]`)
 	})
-	f.stage("restore", f.deleteAndRestore)
+	f.stage("delete", f.deleteObjects)
+	f.stage("restore", f.restoreObjects)
 	f.stage("rollout", f.rollOut)
 
 	finish()
@@ -107,14 +110,25 @@ func (f garageFixture) putObjects() error {
 	})
 }
 
-func (f garageFixture) deleteAndRestore() error {
-	err := forEach(f.ctx, scaled(objects), func(i int) error {
-		_, err := f.api.DeleteObject(f.ctx, &s3.DeleteObjectInput{Bucket: new(largeBucket), Key: objectKey(i)})
+func (f garageFixture) deleteObjects() error {
+	const batchSize = 500
+	var all []types.ObjectIdentifier
+	for i := range scaled(objects) {
+		all = append(all, types.ObjectIdentifier{Key: objectKey(i)})
+	}
+
+	batches := slices.Collect(slices.Chunk(all, batchSize))
+	return forEach(f.ctx, len(batches), func(i int) error {
+		request := &s3.DeleteObjectsInput{Bucket: new(largeBucket), Delete: &types.Delete{Objects: batches[i]}}
+		result, err := f.api.DeleteObjects(f.ctx, request)
+		if err == nil && len(result.Errors) > 0 {
+			err = fmt.Errorf("%d objects were not deleted", len(result.Errors))
+		}
 		return err
 	})
-	if err != nil {
-		return err
-	}
+}
+
+func (f garageFixture) restoreObjects() error {
 	if err := f.holdfast("restore", "all"); err != nil {
 		return err
 	}
