@@ -85,7 +85,6 @@ func (a Actor) followAwaited(
 	for i, server := range servers {
 		done += states[i].Done
 		total += states[i].Total
-		r.follow(now.Sub(starts[server.Name]), states[i].Progress)
 
 		if compared, hasEnded := a.compareVerified(ctx, snap, r, server.Name, starts[server.Name], states[i]); hasEnded {
 			r.Status = verification.Start(r.Status, server.Name, starts[server.Name])

@@ -42,8 +42,9 @@ type fixture struct {
 	clock  *testclock.FakePassiveClock
 	memory *Memory
 
-	// state is that of every scan.
-	state agent.State
+	// state is that of every scan. searchState, if set, is that of the comparisons instead.
+	state       agent.State
+	searchState *agent.State
 
 	mu sync.Mutex
 	// running has the scan of each server.
@@ -90,8 +91,13 @@ func (f *fixture) RoundTrip(request *http.Request) (*http.Response, error) {
 		f.running[server] = scan
 	}
 
+	state := f.state
+	if f.searchState != nil && request.URL.Path == string(agent.Comparison) {
+		state = *f.searchState
+	}
+
 	response := httptest.NewRecorder()
-	err := json.NewEncoder(response).Encode(f.state)
+	err := json.NewEncoder(response).Encode(state)
 	return response.Result(), err
 }
 

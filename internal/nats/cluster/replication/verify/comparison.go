@@ -22,6 +22,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
+// maxSilence is how long a comparison continues while the compared server does not reply. It covers two of the slowest
+// polls. The comparisons of other servers wait meanwhile.
+const maxSilence = 5 * time.Minute
+
 // A comparison has the other replicas searched for the messages that one server lacks. It follows each verification,
 // and any difference between the counts that no known change explains. A cluster runs one at a time.
 type comparison struct {
@@ -59,17 +63,25 @@ func groupOf(id scrub.StreamID) settled.Group {
 
 func idOf(g settled.Group) scrub.StreamID { return scrub.StreamID{Account: g.Account, Name: g.Stream} }
 
-// compareVerified advances the comparison that follows a verification, and reports whether both have ended.
+// compareVerified follows a verification, advances the comparison after it, and reports whether both have ended.
 func (a Actor) compareVerified(
 	ctx context.Context, snap observe.Snapshot, r *Result, server string, start time.Time, state agent.State,
 ) (found results, hasEnded bool) {
-	if !canFinish(snap, server, state) || state.Report == nil {
-		return nil, canFinish(snap, server, state)
-	}
-
 	scan := verificationRequest(snap.Known().Get(server), start, 0).ID
 	c := a.Memory.comparison
-	if c == nil || c.scan != scan {
+	isRunning := c != nil && c.scan == scan
+	if !canFinish(snap, server, state) {
+		r.follow(a.Clock.Since(start), state.Progress)
+		if isRunning {
+			c.isWanted = a.Clock.Since(a.Memory.comparedAt) < maxSilence
+		}
+		return nil, false
+	}
+	if state.Report == nil {
+		return nil, true
+	}
+
+	if !isRunning {
 		c = &comparison{server: server, scan: scan, started: a.Clock.Now()}
 		for id, g := range snap.Settled.Replicas {
 			if own := g.On(server); id.Consumer == "" && g.Size > 1 && own.Server != "" && own.Created.Before(start) {
@@ -102,6 +114,7 @@ func (a Actor) compareDoubted(ctx context.Context, snap observe.Snapshot, r *Res
 			a.stop(ctx, snap.Known().Get(peer), agent.Comparison)
 		}
 		a.Memory.comparison = nil
+		r.pollWithin(step.WhenBusy) // another one can follow
 	}
 
 	for _, server := range snap.Known().Names() {
@@ -211,10 +224,11 @@ func (a Actor) search(ctx context.Context, snap observe.Snapshot, r *Result, c *
 		if states[i].HasEnded() {
 			c.collect(snap, peer, states[i])
 			delete(c.searches, peer)
+		} else { // a search does not know how much it will read
+			r.follow(a.Clock.Since(c.started), scrub.Progress{Done: states[i].Done, Total: states[i].Done})
 		}
 	}
 	if len(c.searches) > 0 {
-		r.follow(a.Clock.Since(c.started), scrub.Progress{})
 		return false
 	}
 

@@ -2,13 +2,16 @@ package verify
 
 import (
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -70,4 +73,56 @@ func TestVerificationEndsWithTheComparison(t *testing.T) {
 			f.Expect(record.Message).To(gomega.ContainSubstring("shop/orders"), name)
 		}
 	}
+}
+
+// startLongComparison returns a fixture in which a and c search for what b lacks, and never finish.
+func startLongComparison(t *testing.T) *fixture {
+	t.Helper()
+	f := newFixture(t)
+	id := scrub.StreamID{Account: "shop", Name: "orders"}
+	g := replicas.Group{Size: 3, Leader: "a"}
+	f.snap.Settled = settled.Verdict{Known: true, Servers: map[string]settled.ServerFacts{}}
+	for _, server := range []string{"a", "b", "c"} {
+		f.snap.Settled.Servers[server] = settled.ServerFacts{ID: server}
+		g.Replicas = append(g.Replicas,
+			replicas.Replica{Server: server, State: replicas.Current, Contents: replicas.Sample(1, 100, 97)})
+	}
+	f.snap.Settled.Replicas = map[settled.Group]replicas.Group{groupOf(id): g}
+	f.state = agent.State{Report: &scrub.Report{Outlines: []scrub.Outline{{StreamID: id}}}}
+	f.searchState = &agent.State{Progress: scrub.Progress{Done: mebibyte}}
+
+	f.requestForRemoval("b")
+	f.reconcile()
+	f.Expect(f.running["a"].Outlines).To(gomega.HaveLen(1))
+	return f
+}
+
+func TestComparisonOutlastsAMissedReply(t *testing.T) {
+	f := startLongComparison(t)
+	search := f.running["a"]
+
+	delete(f.snap.Settled.Servers, "b")
+	f.reconcile()
+	f.snap.Settled.Servers["b"] = settled.ServerFacts{ID: "b"}
+	f.reconcile()
+
+	f.Expect(f.running["a"].ID).To(gomega.Equal(search.ID))
+}
+
+func TestComparisonOfASilentServerMakesWayForOthers(t *testing.T) {
+	f := startLongComparison(t)
+
+	delete(f.snap.Settled.Servers, "b")
+	f.clock.SetTime(f.clock.Now().Add(time.Hour))
+	f.reconcile()
+
+	f.Expect(f.scanned()).To(gomega.ConsistOf("b"))
+}
+
+func TestLongComparisonAddsNoPolls(t *testing.T) {
+	f := startLongComparison(t)
+
+	f.clock.SetTime(f.clock.Now().Add(time.Hour))
+
+	f.Expect(f.reconcile().Poll).To(gomega.Equal(step.WhenSettled))
 }

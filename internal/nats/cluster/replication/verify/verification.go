@@ -62,7 +62,6 @@ func (a Actor) verify(ctx context.Context, snap observe.Snapshot, r *Result) {
 	rate := observe.Servers{server}.ScanRate(snap.Cluster, server.Name)
 	request := verificationRequest(server, running.StartedAt.Time, rate)
 	state := a.ensure(ctx, snap, server.Name, agent.Verification, request)
-	r.follow(in.Now.Sub(running.StartedAt.Time), state.Progress)
 	r.Status = verification.Progress(r.Status, state.Done, state.Total)
 	r.Verified = measure(snap, request.ID, state.Done, state.Total, server.Name)
 	r.Verified.Timer = lastResult(r.Status) // a series of short scans advances too
