@@ -87,6 +87,44 @@ func (e Evidence) Missing(server string) (missing seqset.Set) {
 	return missing
 }
 
+// Lost returns those of the Missing messages that show damage to the server's replica.
+//
+// A server that has lost a block counts its records again, and its limits then have room for messages that they had
+// removed. The others have not lost those. Discards and Proves still count them, so a repair needs consent.
+func (e Evidence) Lost(server string) (lost seqset.Set) {
+	r := e.Group.On(server)
+	for _, other := range lists.Filter(e.Group.Replicas, e.isExact) {
+		lacking := e.lacking(r, other)
+		lostByOther := e.lacking(other, r).Without(e.Scans[other.Server].Sequences.Held)
+		if len(lostByOther) > 0 {
+			lacking = lacking.Without(e.removableByLimits(r))
+		}
+		lost = lost.Union(lacking)
+	}
+	return lost
+}
+
+// removableByLimits returns the sequences whose absence from a replica a present or former limit explains. Unless the
+// counters show that limit, the files must still have their records.
+func (e Evidence) removableByLimits(r Replica) seqset.Set {
+	former := e.Group.Tolerance.Former
+	files := e.Scans[r.Server].Sequences
+	beforeFirst := excess(r.First.Max, 1)
+
+	trimmedUntil := min(beforeFirst, excess(former.First, 1))
+	if r.IsFull() {
+		trimmedUntil = beforeFirst
+	}
+
+	heldUntil := beforeFirst
+	if r.Rules.PerSubject > 0 {
+		heldUntil = files.Last
+	} else if former.PerSubject > 0 {
+		heldUntil = max(beforeFirst, former.Until)
+	}
+	return seqset.Between(1, trimmedUntil).Union(files.Held.Within(1, heldUntil))
+}
+
 // Discards returns the most messages that are lost if all replicas copy the server's.
 func (e Evidence) Discards(server string) uint64 {
 	kept := e.Group.On(server)

@@ -224,7 +224,7 @@ func describeMissing(e replicas.Evidence, r replicas.Replica, known string) stri
 		return ""
 	}
 
-	missing := e.Missing(r.Server)
+	missing := e.Lost(r.Server)
 	if len(missing) == 0 || r.State != replicas.Current {
 		return known
 	}
