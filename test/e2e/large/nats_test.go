@@ -76,11 +76,12 @@ func measureNATS(b *testing.B) {
 	f.stage("fill", func() error { return errors.Join(f.createStreams(), f.fillBucket(), f.fillQueue()) })
 	stopClients := f.startClients()
 	f.stage("steady", f.compareSteadyState)
-	f.stage("verify", f.verify)
+	f.stage("verify", f.verifyUnderLoad)
 	f.stage("copies", f.compareCopies)
 	f.stage("backup", func() error { return f.backUp("all", natsSource(busyBucket+`, "large-*"`)) })
 
 	stopClients()
+	f.stage("verify-idle", f.verify)
 	f.stage("restore", f.deleteAndRestore)
 
 	stopClients = f.startClients()
@@ -227,10 +228,14 @@ func (f *natsFixture) timePublish(subject string) time.Duration {
 	return time.Since(begun)
 }
 
-// verify accepts an inconclusive result. The watcher counts it as an alarm, unless a busy work queue explains it.
-func (f *natsFixture) verify() error {
+// verify returns an error unless all files are intact, and all replicas were compared and match.
+func (f *natsFixture) verify() error { return f.holdfast("verify", f.cluster.GetName(), "--yes") }
+
+// verifyUnderLoad accepts an inconclusive result. The watcher counts unverified files as an alarm, unless a busy work
+// queue explains them.
+func (f *natsFixture) verifyUnderLoad() error {
 	const inconclusive = 3
-	err := f.holdfast("verify", f.cluster.GetName(), "--yes")
+	err := f.verify()
 	if exit, hasExited := errors.AsType[*exec.ExitError](err); hasExited && exit.ExitCode() == inconclusive {
 		return nil
 	}
