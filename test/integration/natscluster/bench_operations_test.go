@@ -89,7 +89,8 @@ func BenchmarkNATSReplace(b *testing.B) {
 
 	b.ReportMetric(end.Sub(begin).Seconds(), "replace-s")
 	b.ReportMetric(float64(end.Sub(begin))/float64(readmission), "replace/readmission")
-	b.ReportMetric(float64(len(l.scans.all())), "scans")
+	b.ReportMetric(float64(len(slices.DeleteFunc(l.scans.all(), scanRecord.isComparison))), "scans")
+	b.ReportMetric(float64(lists.Count(l.scans.all(), scanRecord.isComparison)), "searches")
 
 	load.ExpectIntact()
 	l.use(func(js jetstream.JetStream) error {
@@ -98,7 +99,8 @@ func BenchmarkNATSReplace(b *testing.B) {
 }
 
 // BenchmarkNATSRemovalScans compares the scans before a replacement with that of one server, with 2 GB on each, or
-// 100 MB with -short. The ratio leaves out the time in which the scans only wait for an index.
+// 100 MB with -short. The ratio leaves out the time in which the scans only wait for an index. It includes the
+// comparisons that follow them, which after-s shows.
 func BenchmarkNATSRemovalScans(b *testing.B) {
 	l, load := startInUse(b)
 	count := 100_000
@@ -112,7 +114,7 @@ func BenchmarkNATSRemovalScans(b *testing.B) {
 	l.annotate(v1beta1.AnnotationReplaceServer, "demo-1")
 	end := l.timeUntil("spared", func(c *v1beta1.NatsCluster) bool { return c.Status.SpareServer != "" })
 
-	scans := l.scans.all()[1:]
+	scans := slices.DeleteFunc(l.scans.all()[1:], scanRecord.isComparison)
 	l.Expect(serversOf(scans)).To(gomega.ContainElements(trio))
 	lastRead := slices.MaxFunc(scans, func(x, y scanRecord) int { return x.read.Compare(y.read) }).read
 	lastEnd := slices.MaxFunc(scans, func(x, y scanRecord) int { return x.ended.Compare(y.ended) }).ended
@@ -120,6 +122,7 @@ func BenchmarkNATSRemovalScans(b *testing.B) {
 
 	b.ReportMetric(alone.Seconds(), "one-s")
 	b.ReportMetric(indexWait.Seconds(), "index-s")
+	b.ReportMetric(end.Sub(lastEnd).Seconds(), "after-s")
 	b.ReportMetric(float64(end.Sub(begin)-indexWait)/float64(alone), "all/one")
 	load.ExpectIntact()
 }

@@ -135,7 +135,8 @@ func TestLoadAndRolloutCauseNoDamageReport(t *testing.T) {
 		}
 
 		status := l.cluster("demo").Status
-		l.Expect(status.Verification.Result).NotTo(gomega.Equal(common.Damaged), "%+v", status.Verification)
+		l.Expect(status.Verification.Result).
+			NotTo(gomega.BeElementOf(common.Damaged, common.Differs), "%+v", status.Verification)
 
 		if rounds == 0 || hasVerified(strconv.Itoa(rounds))(l.cluster("demo")) {
 			rounds++
@@ -147,7 +148,8 @@ func TestLoadAndRolloutCauseNoDamageReport(t *testing.T) {
 	l.expectAllRestarted(before)
 	t.Logf("%d verifications of all servers", rounds)
 	l.Expect(rounds).To(gomega.BeNumerically(">", 5))
-	l.Expect(l.cluster("demo").Status.Verification.Result).To(gomega.Equal(common.Verified))
+	last := l.cluster("demo").Status.Verification
+	l.Expect(last.Result).To(gomega.Equal(common.Verified), "%+v", last.Members)
 	l.until("demo", "compared", isRepaired)
 
 	for _, config := range append(busyStreams, jetstream.StreamConfig{Name: "KV_busy"}) {

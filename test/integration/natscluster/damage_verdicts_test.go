@@ -262,8 +262,7 @@ func TestRepairEndsIfTheCopiesHaveMoreThanTheKeptReplica(t *testing.T) {
 		l.drop(server, "orders", 800)
 	}
 
-	l.annotate(common.AnnotationVerify, "1")
-	l.untilExamined(v1beta1.ReasonReplicasDiffer, trio[1:])
+	l.untilHolesAreProven(trio[1:])
 
 	l.follow("demo-1")
 	l.until("demo", "repairing", observe.RepairBegun)

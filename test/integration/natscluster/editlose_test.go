@@ -221,6 +221,11 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 		lost := l.lostOn(cmp.Or(s.victim, restartedServer), s)
 		tolerance := replicas.Tolerances(status.ToleratedDifferences)[id]
 		l.Logf("%s: %d lost, tolerance %+v, damaged %v: %s", s, len(lost), tolerance, entry.Damaged, entry.Message)
+		for _, server := range entry.Damaged {
+			if server != s.victim { // it can have copied the loss
+				l.Logf("%s: the report also names %s, with %d lost", s, server, len(l.lostOn(server, s)))
+			}
+		}
 
 		switch {
 		case s.victim == "" && (entry.ID != "" || len(lost) > 0):

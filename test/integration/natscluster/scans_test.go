@@ -34,7 +34,8 @@ type scanRecord struct {
 }
 
 func (r scanRecord) isRunning() bool     { return r.ended.IsZero() }
-func (r scanRecord) isExamination() bool { return len(r.request.Streams) > 0 }
+func (r scanRecord) isExamination() bool { return len(r.request.Streams) > 0 && !r.isComparison() }
+func (r scanRecord) isComparison() bool  { return r.request.OnlyOutlines || len(r.request.Outlines) > 0 }
 
 type scanLog struct {
 	mu      sync.Mutex

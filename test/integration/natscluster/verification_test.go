@@ -215,10 +215,20 @@ func startWithTwoTruncated(t *testing.T) *disks {
 		l.drop(server, "orders", 800)
 	}
 
-	l.annotate(common.AnnotationVerify, "1")
-	l.untilExamined(v1beta1.ReasonReplicasDiffer, trio[1:])
-	l.until("demo", "verified", hasVerified("1"))
+	l.untilHolesAreProven(trio[1:])
 	return l
+}
+
+// untilHolesAreProven requests a verification, and waits for the last examination that it causes. Each server's result
+// causes one, and a server that differs is verified again once its damage is proven.
+func (l *disks) untilHolesAreProven(damaged []string) {
+	l.Helper()
+	differs := func(m common.MemberVerification) bool { return m.Result == common.Differs }
+	l.annotate(common.AnnotationVerify, "1")
+	l.until("demo", "verified", func(c *v1beta1.NatsCluster) bool {
+		return hasVerified("1")(c) && !slices.ContainsFunc(c.Status.Verification.Members, differs)
+	})
+	l.untilExamined(v1beta1.ReasonReplicasDiffer, damaged)
 }
 
 func TestOneProvenReplicaRepairsTwo(t *testing.T) {
