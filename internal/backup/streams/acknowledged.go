@@ -109,6 +109,14 @@ func (a *acknowledged) addDeadLetters(entry *backup.Consumer) (err error) {
 	return err
 }
 
+// findDeadLetters reads the whole archive if it can have any, so call it before the target is deleted.
+func (a *archive) findDeadLetters(ctx context.Context) error {
+	if a.legacy || !drains(a.Config) || a.State.Consumers == 0 {
+		return nil
+	}
+	return a.read(ctx, a.done.read)
+}
+
 // readAcknowledged downloads the copy again.
 func (r *Restore) readAcknowledged(ctx context.Context) (done acknowledged, err error) {
 	space, err := r.Repository.Reserve(ctx, legacyScratch(r.Item))

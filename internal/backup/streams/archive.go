@@ -52,6 +52,8 @@ type archive struct {
 	// gaps has the first sequence of each gap between messages, up to maxGaps. next follows the last message.
 	gaps []uint64
 	next uint64
+	// done is set by findDeadLetters.
+	done acknowledged
 }
 
 // count counts an entry, and leaves it readable.
@@ -165,7 +167,7 @@ func walk(from io.Reader, visit func(backup.Item) error) error {
 type edits struct {
 	consumer func(config object)
 	message  func(*backup.Message) error
-	// done knows the dead letters that the consumers must retain.
+	// done has the dead letters that the consumers must retain. Client.send takes it from the archive.
 	done acknowledged
 }
 

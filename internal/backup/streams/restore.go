@@ -170,6 +170,10 @@ func (r *Restore) Apply(ctx context.Context) error {
 	if expiry := r.expiry(found); found.expired > 0 && !r.Accepts(expiry) {
 		return failure.New(task.WouldOverwrite, "%s", expiry.Problem)
 	}
+
+	if err := a.findDeadLetters(ctx); err != nil {
+		return err
+	}
 	if err := r.replaceOrPutBack(ctx, a, config, current); err != nil {
 		return err
 	}
@@ -221,6 +225,10 @@ func (r *Restore) replaceOrPutBack(ctx context.Context, a *archive, config objec
 
 // putBack restores the target's snapshot, and returns the cause with the outcome.
 func (r *Restore) putBack(ctx context.Context, previous *archive, cause error) error {
+	if err := previous.findDeadLetters(ctx); err != nil {
+		slog.Warn("The earlier stream may lose its dead letters", "stream", r.Target.As, "error", err)
+	}
+
 	current, err := r.Client.describe(ctx, r.Target.As)
 	if err == nil && !r.facts(current).MayPutBack() {
 		return cause

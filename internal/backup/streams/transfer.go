@@ -38,11 +38,7 @@ func (c *Client) send(ctx context.Context, a *archive, config object, changes ed
 		return c.transferLegacy(ctx, request, a, nil)
 	}
 
-	if drains(config) && a.State.Consumers > 0 {
-		if err := a.read(ctx, changes.done.read); err != nil {
-			return err
-		}
-	}
+	changes.done = a.done
 	return c.transfer(ctx, request, func(ctx context.Context, to entryWriter) error {
 		return a.read(ctx, func(from io.Reader) error {
 			return walk(from, func(entry backup.Item) error { return changes.write(to, entry) })
