@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -93,4 +94,41 @@ func TestCopiedVolumesAreAdoptedAndVerified(t *testing.T) {
 	l.Expect(l.identities()).To(gomega.Equal(identities))
 	l.Expect(l.pvcs()[data].Finalizers).To(gomega.ContainElement(v1beta2.FinalizerClaim))
 	l.expectReadable(0, 1, 2)
+}
+
+func TestCopiedExistingClaimIsUsedOnlyOnceAdopted(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := &drainFixture{fixture: start(t)}
+	l.userNode("mine", func(spec *v1beta1.GarageNodeSpec) {
+		spec.Storage = &v1beta1.NodeStorage{Metadata: l.userPVC("metadata"), Data: new(l.userPVC("data"))}
+	})
+	l.cluster = l.fixture.cluster(func(cluster *v1beta2.GarageCluster) {
+		cluster.Spec.LayoutPolicy = v1beta2.LayoutPolicyManual
+		cluster.Spec.Replication.Factor = 1
+	})
+	l.awaitReady(l.cluster)
+	identities := l.identities()
+	annotations := func() map[string]string { return env.Get(l, "metadata", &corev1.PersistentVolumeClaim{}).Annotations }
+	l.Eventually(annotations).Should(gomega.HaveKey(v1beta2.AnnotationDiskSettings))
+
+	l.edit(l.cluster, suspendCluster)
+	l.waitForReason(l.cluster, v1beta2.ConditionSuspended, v1beta2.ReasonMaintenanceSuspended)
+	l.ScaleStatefulSet("mine", 0)
+	l.Eventually(l.serverPods).Should(gomega.BeEmpty())
+	l.MovePVC("metadata", l.kubelet.ClaimDir, func() {})
+	l.edit(l.cluster, resumeCluster)
+	l.Eventually(l.getCluster).Should(gomega.Satisfy(func(c *v1beta2.GarageCluster) bool {
+		return c.Status.ObservedGeneration == c.Generation
+	}))
+
+	adoption := l.awaitArgument("annotate", "metadata")
+	l.Consistently(l.serverPods, 5*time.Second).Should(gomega.BeEmpty())
+	l.Expect(annotations()).NotTo(gomega.HaveKey(v1beta2.AnnotationDiskSettings))
+
+	l.Must(l.annotate(&corev1.PersistentVolumeClaim{}, "metadata", adoption))
+	l.Eventually(l.serverPods).Should(gomega.HaveLen(1))
+	l.awaitReady(l.cluster)
+	l.Expect(l.identities()).To(gomega.Equal(identities))
+	l.Expect(annotations()).To(gomega.HaveKey(v1beta2.AnnotationDiskSettings))
 }

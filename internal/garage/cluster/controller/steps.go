@@ -103,6 +103,9 @@ func (r *reconciliation) readNodesAndPVCs(ctx context.Context) error {
 		return err
 	}
 	r.snap.Nodes = nodes
+	if err := workload.FindAwaitedPVCs(ctx, r.env.Live, r.snap); err != nil {
+		return err
+	}
 
 	// The nodes are reported even if this fails.
 	r.retained, err = workload.FindRetained(ctx, r.env.Client, r.snap)

@@ -55,6 +55,9 @@ type Node struct {
 	SamplePods []corev1.Pod
 	// PVCs are the PVCs that carry this node's label, sorted by name.
 	PVCs []corev1.PersistentVolumeClaim
+	// AwaitedPVCs names each existingClaim that was deleted while the node was scaled to zero, and has no adopted
+	// successor. workload.FindAwaitedPVCs sets it.
+	AwaitedPVCs []string
 }
 
 // Name returns the name of the GarageNode.

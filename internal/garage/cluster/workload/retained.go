@@ -115,6 +115,7 @@ func holdersOf(
 			unused = append(unused, claim)
 			continue
 		case slices.ContainsFunc(used, func(other render.PVC) bool { return other.Name == claim.Name }): // one record
+		case slices.Contains(node.AwaitedPVCs, claim.Name): // a record would adopt it
 		case err == nil && pvc.DeletionTimestamp == nil:
 			holders = append(holders, disksettings.Holder{
 				Object: pvc,

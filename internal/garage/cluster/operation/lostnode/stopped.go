@@ -41,6 +41,9 @@ func (d *decision) reportAwaitedPVCs(node observe.Node) {
 		return
 	}
 
+	for _, name := range node.AwaitedPVCs {
+		d.report(node, d.awaitAdoption(name))
+	}
 	for _, name := range workload.ManagedPVCs() {
 		switch pvc := node.PVC(name); {
 		case pvc == nil:

@@ -240,6 +240,11 @@ func CheckPVCs(ctx context.Context, live client.Reader, snap observe.Snapshot, n
 
 // checkVolumes returns the node's operator-created PVCs, and explains why a volume would not survive the Pod.
 func checkVolumes(node observe.Node, desired render.Node) (pvcs []v1beta2.KeptClaim, problem wait.Wait) {
+	for _, name := range node.AwaitedPVCs {
+		problem = GatePVCsFound.Closedf("PVC %s is missing or not adopted", name).
+			With(wait.Do("Finish copying its volume, and adopt it"))
+	}
+
 	for _, volume := range desired.PVCs {
 		if volume.Existing {
 			continue // see checkUserPVCs
