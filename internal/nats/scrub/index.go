@@ -30,6 +30,8 @@ type index struct {
 	last, messages uint64
 	// absent has sequences up to last that had no message.
 	absent seqset.Set
+	// blocks has the numbers of the blocks that had messages.
+	blocks []int
 	// subjects counts the other sequences by subjectKey. It is empty if that is unknown.
 	subjects map[uint64]uint64
 }
@@ -81,7 +83,7 @@ func parseIndex(data []byte) index {
 	last := d.number()
 	d.skip("last time")
 	subjects, counted := d.subjects()
-	absent := d.absent(last)
+	blocks, absent := d.blocks(last)
 	if d.failed {
 		return index{}
 	}
@@ -90,7 +92,7 @@ func parseIndex(data []byte) index {
 	if !addsUp {
 		subjects = nil
 	}
-	return index{last: last, messages: messages, absent: absent, subjects: subjects}
+	return index{last: last, messages: messages, absent: absent, blocks: blocks, subjects: subjects}
 }
 
 // A decoder reads the fields of an index, and remembers a failure.
@@ -141,12 +143,15 @@ func (d *decoder) subjects() (counts map[uint64]uint64, sum uint64) {
 	return counts, sum
 }
 
-// absent reads the table of blocks, and returns the sequences up to end that have no message in any of them.
-func (d *decoder) absent(end uint64) seqset.Set {
+// blocks reads the table of blocks. It returns those with messages, and the sequences up to end that have no message in
+// any of them.
+func (d *decoder) blocks(end uint64) ([]int, seqset.Set) {
+	var used []int
 	var absent seqset.Builder
 	var covered uint64
 	for left := d.number(); left > 0 && !d.failed; left-- {
-		d.skip("block", "bytes")
+		block := d.number()
+		size := d.number()
 		first := d.number()
 		d.skip("first time")
 		last := d.number()
@@ -154,6 +159,9 @@ func (d *decoder) absent(end uint64) seqset.Set {
 		deletions := d.number()
 		d.skip("messages with a TTL", "scheduled messages")
 
+		if size > 0 {
+			used = append(used, int(block))
+		}
 		if first > 0 && first <= last {
 			absent.Add(covered+1, first-1)
 			covered = max(covered, last)
@@ -164,7 +172,7 @@ func (d *decoder) absent(end uint64) seqset.Set {
 	}
 
 	absent.Add(covered+1, end)
-	return absent.Set()
+	return used, absent.Set()
 }
 
 // deletions reads the deleted sequences of the block that spans first to last.

@@ -164,7 +164,7 @@ func TestObserveMapsReplies(t *testing.T) {
 			},
 			Consumers: ConsumerCounts{Replicas: 2},
 			Streams: []StoredStream{
-				{Account: "AKEY", Name: "ORDERS", Replicas: 3}, {Account: "AKEY", Name: "ALONE", Replicas: 1},
+				{Account: "AKEY", Name: "ORDERS", Replicas: 3, LastSeq: 9}, {Account: "AKEY", Name: "ALONE", Replicas: 1},
 			},
 		}, JetStreamUp: true,
 		Reports: []Report{

@@ -29,6 +29,8 @@ type StoredStream struct {
 	ZoneTags []string
 	// Retention is limits, interest or workqueue.
 	Retention string
+	// LastSeq is the sequence of the last message that the replica has stored, or 0.
+	LastSeq uint64
 }
 
 // AllowsZone reports whether the stream's placement tags admit a server in the zone.
@@ -48,7 +50,9 @@ func zoneOf(tags []string) string {
 }
 
 func storedStream(account string, stream monitorapi.Stream) StoredStream {
-	out := StoredStream{Account: account, Name: stream.Name, Consumers: stream.State.Consumers}
+	out := StoredStream{
+		Account: account, Name: stream.Name, Consumers: stream.State.Consumers, LastSeq: stream.State.LastSeq,
+	}
 	if config := stream.Config; config != nil {
 		out.Memory = config.Storage == "memory"
 		out.Consumers = max(out.Consumers, config.MaxConsumers)

@@ -1,6 +1,7 @@
 // Package storecheck keeps a clustered nats-server from starting on a JetStream directory whose streams it would
 // delete. It runs in an init container, because a PVC does not show what is on its volume. It also gives
-// each disk an ID, binds the Pod to that disk, and moves the accounts of the Helm chart and the files of a repair.
+// each disk an ID, binds the Pod to that disk, compares a copy with what the server had stored, and moves the accounts
+// of the Helm chart and the files of a repair.
 //
 // nats-server stores the meta group under the name of the system account. If that directory is missing, it founds an
 // empty group, and deletes each stream that it loads as an orphan.
@@ -134,7 +135,8 @@ func Check(ctx context.Context, root, configFile string) error {
 
 	receipt := fmt.Appendln(nil, sizeOf(filepath.Join(dir, AsideDir)), request.Receipt(), Extended, "disk="+disk)
 	if disk != "" && isUsed {
-		receipt = fmt.Appendln(receipt, UsedRecord)
+		result := compareContents(ctx, filepath.Join(configDir, ContentsKey), store, filepath.Join(root, KeyDir, KeyFile))
+		receipt = fmt.Appendln(receipt, UsedRecord+result)
 	}
 
 	if err := bindToDisk(root, config.PIDFile, config.JetStream.StoreDir, disk); err != nil {

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/catchup"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/reclaim"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -113,12 +114,13 @@ func (r *Reconciler) Observer(cluster *v1beta1.NatsCluster) *observe.Observer {
 
 // clusterMemory is what the steps remember about one NatsCluster between reconciles.
 type clusterMemory struct {
-	uid    types.UID
-	budget pdb.Debouncer
-	damage damage.Tracker
-	scans  verify.Memory
-	copies catchup.Memory
-	spares localvolume.Spares
+	uid      types.UID
+	budget   pdb.Debouncer
+	damage   damage.Tracker
+	scans    verify.Memory
+	copies   catchup.Memory
+	spares   localvolume.Spares
+	contents reclaim.Memory
 }
 
 // memoryOf returns the memory of a cluster. A recreated cluster starts with an empty one.

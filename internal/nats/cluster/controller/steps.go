@@ -123,7 +123,7 @@ func (r *reconciliation) guardDeletion(ctx context.Context) outcome.Outcome {
 }
 
 func (r *reconciliation) reclaimObjects(ctx context.Context) outcome.Outcome {
-	return reclaim.Run(ctx, r.env, r.snap)
+	return reclaim.Run(ctx, r.env, r.snap, &r.memory.contents)
 }
 
 func (r *reconciliation) startScaledServers(ctx context.Context) outcome.Outcome {

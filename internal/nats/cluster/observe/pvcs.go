@@ -13,7 +13,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/recordformat"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -118,6 +120,42 @@ func (s Server) HasPredecessor() bool {
 // PVCLabelled reports whether the PVC has the server's labels, without which the controller never deletes it.
 func (s Server) PVCLabelled(cluster string) bool {
 	return s.PVC != nil && s.PVC.Labels[v1beta1.LabelCluster] == cluster && s.PVC.Labels[v1beta1.LabelServer] == s.Name
+}
+
+// HasRecordedPVC reports whether the server's PVC is the one of its disk in the status, and is not being deleted.
+func (s Server) HasRecordedPVC(cluster *v1beta1.NatsCluster) bool {
+	return s.PVC != nil && !s.PVCTerminating() && string(s.PVC.UID) == LastSeen(cluster, s.Name).Disk.VolumeUID
+}
+
+// gateProvided waits for the user to recreate, fill and adopt the PVC of a server that is scaled to zero.
+var gateProvided = wait.Gate{Name: "PVCsProvided", Reason: "WaitingForPVCs"}
+
+// CheckPVCProvided blocks the start of a server that is scaled to zero, from the deletion of its PVC until the adoption
+// of the next. Only the user knows when a copy has ended.
+func (s Snapshot) CheckPVCProvided(server Server) wait.Wait {
+	if !server.ScaledToZero() || len(server.StatefulSet.Spec.VolumeClaimTemplates) == 0 {
+		return wait.Wait{}
+	}
+
+	cluster := s.Cluster
+	seen := LastSeen(cluster, server.Name)
+	hadData := seen.Version != "" && seen.Disk.VolumeUID != ""
+	isAdopted := server.PVCLabelled(cluster.Name) && !server.PVCTerminating()
+	if !hadData || isAdopted || server.HasRecordedPVC(cluster) {
+		return wait.Wait{}
+	}
+
+	name := render.PVCName(server.Name)
+	adopt := consent.Consent{
+		On:    consent.Object("PersistentVolumeClaim", cluster.Namespace, name, nil),
+		Key:   owner.AnnotationAdopt,
+		Token: v1beta1.KindNatsCluster + "/" + cluster.Name,
+	}
+	return gateProvided.Closed("PVC "+name+" is deleted or not adopted").On(server.Name).With(
+		adopt.Remedy("Create "+name+" and finish copying the old volume. Then adopt it"),
+		wait.Do("If the old volume is lost, start "+server.Name+" without it",
+			"kubectl", "scale", "statefulset", server.Name, "-n", cluster.Namespace, "--replicas=1").
+			Discarding(loss.Whole("the single-replica streams of server", server.Name)))
 }
 
 // Leftover reports whether the PVC of a removed server stays because it lacks the labels.

@@ -64,6 +64,18 @@ func (s Server) FoundUsedDisk() bool {
 	return s.AcceptedStore() && strings.Contains(s.storeCheck().State.Terminated.Message, storecheck.UsedRecord)
 }
 
+// FoundCompleteCopy reports whether the Pod has found everything that the server had stored before the user stopped it.
+// known is false if it could not compare that.
+func (s Server) FoundCompleteCopy() (isComplete, known bool) {
+	if !s.AcceptedStore() {
+		return false, false
+	}
+
+	message := s.storeCheck().State.Terminated.Message
+	isComplete = strings.Contains(message, storecheck.CompleteRecord)
+	return isComplete, isComplete || strings.Contains(message, storecheck.PartialRecord)
+}
+
 // RestartedSinceStoreCheck reports whether the nats container has restarted since the Pod checked its disk. The kubelet
 // runs init containers again after a reboot, but not for a restart of one container, which mounts a host path anew.
 func (s Server) RestartedSinceStoreCheck() bool {

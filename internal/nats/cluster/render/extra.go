@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 )
 
 // object is a decoded JSON object.
@@ -23,9 +24,9 @@ type object = map[string]any
 
 const (
 	volumeExtra = "extra-config"
-	dirExtra    = "/etc/nats-extra-config"
+	dirExtra    = storecheck.KeyDir
 	// fileExtra holds the secret settings and includes nats.conf.
-	fileExtra = "extra.conf"
+	fileExtra = storecheck.KeyFile
 
 	pathInline = "spec.extraConfig.inline"
 	pathSecret = "spec.extraConfig.secretKeyRef"

@@ -34,6 +34,13 @@ func MountPIDFile(pod *corev1.PodSpec) {
 	check.VolumeMounts = append(check.VolumeMounts, corev1.VolumeMount{Name: volumePID, MountPath: dirPID})
 }
 
+// MountKeys lets the init container of AddStoreCheck read the streams of an encrypted server.
+func MountKeys(pod *corev1.PodSpec) {
+	check := &pod.InitContainers[len(pod.InitContainers)-1]
+	mount := corev1.VolumeMount{Name: volumeExtra, MountPath: dirExtra, ReadOnly: true}
+	check.VolumeMounts = append(check.VolumeMounts, mount)
+}
+
 // reportsLastOutput reports whether the Pod's status quotes the output of a server that has failed.
 func reportsLastOutput(pod corev1.PodSpec) bool {
 	return containerNamed(pod, containerNATS).TerminationMessagePolicy == corev1.TerminationMessageFallbackToLogsOnError

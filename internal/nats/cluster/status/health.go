@@ -207,6 +207,8 @@ func serverRemedies(r Report, names []string) []wait.Remedy {
 		return r.deadNodeOf(server).Remedies
 	case server.ScaledToZero() && r.Cluster.Spec.Maintenance.IsSuspended():
 		return []wait.Remedy{wait.Resume(r.Cluster)}
+	case r.snapshot().CheckPVCProvided(server).Blocks():
+		return r.snapshot().CheckPVCProvided(server).Remedies
 	case server.Pod == nil:
 		return []wait.Remedy{wait.Do("Correct the spec, or the quota or policy that refuses the Pod",
 			"kubectl", "describe", "statefulset", server.Name, "-n", namespace)}

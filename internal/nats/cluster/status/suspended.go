@@ -6,14 +6,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
@@ -26,34 +22,13 @@ func suspension(r Report) []metav1.Condition {
 		v1beta1.ReasonMaintenanceSuspended, "Reconciliation is paused until spec.maintenance.suspended is unset.")}
 }
 
-// gateProvided waits for the user to recreate, fill and adopt the PVC of a server that is scaled to zero during a
-// suspension.
-var gateProvided = wait.Gate{Name: "PVCsProvided", Reason: "WaitingForPVCs"}
-
-// awaitedPVCs returns the waits for the PVCs that the user is exchanging. They do not keep a server from starting.
-func awaitedPVCs(r Report) (waits []wait.Wait) {
+// awaitedPVCs returns the waits for the PVCs that the user exchanges during a suspension. Afterwards, they block the
+// reconcile.
+func awaitedPVCs(r Report) []wait.Wait {
 	if !r.Cluster.Spec.Maintenance.IsSuspended() {
 		return nil
 	}
-
-	for _, server := range lists.Filter(r.snapshot().Known(), observe.Server.ScaledToZero) {
-		hadPVC := len(server.StatefulSet.Spec.VolumeClaimTemplates) > 0 &&
-			wasSeenRunning(observe.LastSeen(r.Cluster, server.Name))
-		if !hadPVC || server.PVCLabelled(r.Cluster.Name) {
-			continue
-		}
-
-		name := render.PVCName(server.Name)
-		adopt := consent.Consent{
-			On:    consent.Object("PersistentVolumeClaim", r.Cluster.Namespace, name, nil),
-			Key:   owner.AnnotationAdopt,
-			Token: v1beta1.KindNatsCluster + "/" + r.Cluster.Name,
-		}
-		waits = append(waits, gateProvided.Closed("PVC "+name+" is missing or not adopted").On(server.Name).With(
-			adopt.Remedy("Before you resume, create "+name+" and finish copying the old volume, because "+server.Name+
-				" starts on whatever it finds. Then adopt it")))
-	}
-	return waits
+	return wait.Closed(lists.Map(r.snapshot().Known(), r.snapshot().CheckPVCProvided)...)
 }
 
 // previewSuspension names everything that the user would lose by stopping all servers. That is no Discard step,

@@ -57,11 +57,11 @@ func Run(
 	starting := lists.Filter(snap.Known(), func(server observe.Server) bool {
 		return slices.Contains(plan.Create, server.Name) || (server.ScaledToZero() && !mustStayDown(snap, server.Name))
 	})
-	shared, err := checkVolumesUnshared(ctx, env, snap.Cluster, starting...)
+	unusable, err := checkVolumesUsable(ctx, env, snap, starting...)
 	if err != nil {
 		return result, step.Fail(snap.Cluster, err)
 	}
-	conflicts.Installation = step.First(conflicts.Installation, shared)
+	conflicts.Installation = step.First(conflicts.Installation, unusable)
 
 	foreignPVCs := apply.ForeignErrors("PersistentVolumeClaim", snap.Cluster.Namespace, plan.ForeignPVCs)
 	err = errors.Join(foreignPVCs, conflicts.Names)

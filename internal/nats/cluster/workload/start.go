@@ -5,7 +5,9 @@ import (
 	"errors"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
@@ -21,8 +23,8 @@ func StartScaled(ctx context.Context, env step.Env, snap observe.Snapshot) ([]st
 			continue
 		}
 
-		shared, err := checkVolumesUnshared(ctx, env, snap.Cluster, server)
-		if err != nil || shared.Blocks() { // Run reports the wait
+		blocker, err := checkVolumesUsable(ctx, env, snap, server)
+		if err != nil || blocker.Blocks() { // Run reports the wait
 			errs = append(errs, err)
 			continue
 		}
@@ -42,6 +44,16 @@ func StartScaled(ctx context.Context, env step.Env, snap observe.Snapshot) ([]st
 		return started, outcome.Continue().With(out.Waits...)
 	}
 	return started, out
+}
+
+// checkVolumesUsable blocks if one of the servers would start on a PVC that the user is exchanging, or that is in use.
+func checkVolumesUsable(
+	ctx context.Context, env step.Env, snap observe.Snapshot, starting ...observe.Server,
+) (wait.Wait, error) {
+	if awaited := step.First(lists.Map(starting, snap.CheckPVCProvided)...); awaited.Blocks() {
+		return awaited, nil
+	}
+	return checkVolumesUnshared(ctx, env, snap.Cluster, starting...)
 }
 
 // mustStayDown reports whether the server's data was given up, or the server has left the meta group.

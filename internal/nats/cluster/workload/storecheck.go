@@ -3,6 +3,7 @@ package workload
 import (
 	"github.com/nats-io/nkeys"
 
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -33,6 +34,9 @@ func addStoreChecks(out render.Output, servers observe.Servers, image string) {
 		// The controller must be able to see that a bound server has found another disk.
 		if !wanted.LogsElsewhere && !keepsUnboundCheck(server, version, image) {
 			render.MountPIDFile(&spec.Template.Spec)
+		}
+		if spec.Template.Annotations[v1beta1.AnnotationEncryptionKey] != "" {
+			render.MountKeys(&spec.Template.Spec)
 		}
 		if wanted.ChartResolver != "" {
 			render.MountChartResolver(&spec.Template.Spec, wanted.ChartResolver)

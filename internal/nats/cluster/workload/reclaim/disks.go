@@ -72,23 +72,27 @@ func retireDisk(cluster *v1beta1.NatsCluster, server observe.Server) map[string]
 	return map[string]string{v1beta1.AnnotationRetiredDisks: strings.Join(retired, ",")}
 }
 
-// publishRetiredDisks copies the retired disks of each PVC to where the server's next init container reads them.
-func publishRetiredDisks(ctx context.Context, env step.Env, servers observe.Servers) error {
-	for _, server := range servers {
+// publishDiskRecords writes the retired disks and the expected contents of each PVC to where the server's next init
+// container reads them.
+func publishDiskRecords(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory) error {
+	for _, server := range snap.Known() {
 		if server.PVC == nil || server.ConfigMap == nil {
 			continue
 		}
 
-		retired := server.PVC.Annotations[v1beta1.AnnotationRetiredDisks]
-		if string(server.ConfigMap.BinaryData[storecheck.RetiredKey]) == retired {
+		retired := []byte(server.PVC.Annotations[v1beta1.AnnotationRetiredDisks])
+		contents := memory.expectedContents(snap.Cluster, server)
+		files := server.ConfigMap.BinaryData
+		if slices.Equal(files[storecheck.RetiredKey], retired) && slices.Equal(files[storecheck.ContentsKey], contents) {
 			continue
 		}
 
 		err := apply.Edit(ctx, env.Client, server.ConfigMap, func(config *corev1.ConfigMap) {
-			render.SetStoreCheckFile(config, storecheck.RetiredKey, []byte(retired))
+			render.SetStoreCheckFile(config, storecheck.RetiredKey, retired)
+			render.SetStoreCheckFile(config, storecheck.ContentsKey, contents)
 		}, fieldOwner(env))
 		if err != nil {
-			return fmt.Errorf("recording the retired disks of %s: %w", server.Name, err)
+			return fmt.Errorf("recording the disks of %s: %w", server.Name, err)
 		}
 	}
 	return nil

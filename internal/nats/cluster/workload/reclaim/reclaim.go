@@ -44,7 +44,7 @@ var gateCollected = wait.Gate{
 
 // Run restores the status from the servers' records, reclaims the cluster's objects and updates the records. It
 // updates the objects in snap in place. A dry run changes only those.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory) outcome.Outcome {
 	cluster := snap.Cluster
 	servers, known := snap.Servers.Get()
 	if !known {
@@ -82,7 +82,9 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outco
 	if err := updateVolumes(ctx, env, snap); err != nil || env.DryRun {
 		return step.Fail(cluster, err)
 	}
-	return step.Fail(cluster, publishRetiredDisks(ctx, env, servers))
+
+	memory.remember(snap)
+	return step.Fail(cluster, publishDiskRecords(ctx, env, snap, memory))
 }
 
 func sharedKinds() []client.ObjectList {
