@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -93,11 +94,21 @@ func (p *Plan) defaultAffinity(node *v1beta1.GarageNode) *corev1.Affinity {
 }
 
 // defaultSpread prefers the zone with the fewest nodes of the same tier. It does not count the node that this one
-// replaces, whose zone is about to be vacant.
+// replaces, whose zone is about to be vacant. A node that has started keeps its zone label, so that editing zoneFrom
+// restarts nothing.
 func (p *Plan) defaultSpread(node *v1beta1.GarageNode) corev1.TopologySpreadConstraint {
-	spread := podspec.PreferSeparateZones(inTier(SelectNodes(p.cluster.Name), tierOf(node)), corev1.LabelTopologyZone)
+	label := cmp.Or(node.Spec.ZoneFrom.NodeLabel, p.cluster.Spec.ZoneFrom.NodeLabel, corev1.LabelTopologyZone)
+	spread := podspec.PreferSeparateZones(inTier(SelectNodes(p.cluster.Name), tierOf(node)), label)
 	if predecessor := predecessorName(node); predecessor != "" {
 		spread.LabelSelector.MatchExpressions = exceptNode(predecessor)
+	}
+
+	for _, existing := range p.started[node.Name].Template.Spec.TopologySpreadConstraints {
+		kept := spread
+		kept.TopologyKey = existing.TopologyKey
+		if equality.Semantic.DeepDerivative(kept, existing) {
+			return kept
+		}
 	}
 	return spread
 }

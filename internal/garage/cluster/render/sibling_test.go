@@ -64,3 +64,22 @@ func TestReplacementPrefersTheZoneOfItsPredecessor(t *testing.T) {
 	g.Expect(counted.Matches(labels.Set(nodeLabels("garage", "rack")))).To(gomega.BeFalse())
 	g.Expect(counted.Matches(labels.Set(gatewayLabels("garage", "gateway")))).To(gomega.BeFalse())
 }
+
+func TestOnlyNewNodesFollowAnEditedZoneLabel(t *testing.T) {
+	g := gomega.NewWithT(t)
+	plan := &Plan{cluster: &v1beta2.GarageCluster{}}
+	node := &v1beta1.GarageNode{}
+	g.Expect(plan.defaultSpread(node).TopologyKey).To(gomega.Equal(corev1.LabelTopologyZone))
+	plan.cluster.Spec.ZoneFrom.NodeLabel = "room"
+	g.Expect(plan.defaultSpread(node).TopologyKey).To(gomega.Equal("room"))
+
+	var started Started
+	started.Template.Spec.TopologySpreadConstraints = []corev1.TopologySpreadConstraint{
+		{TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.DoNotSchedule}, plan.defaultSpread(node),
+	}
+	node.Spec.ZoneFrom.NodeLabel = "rack"
+	g.Expect(plan.defaultSpread(node).TopologyKey).To(gomega.Equal("rack"))
+
+	plan.started = map[string]Started{node.Name: started}
+	g.Expect(plan.defaultSpread(node).TopologyKey).To(gomega.Equal("room"))
+}
