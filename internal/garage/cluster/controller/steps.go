@@ -375,7 +375,7 @@ func (r *reconciliation) snapshotMetadata(ctx context.Context) outcome.Outcome {
 	if r.isSuspended() {
 		return outcome.Continue()
 	}
-	return r.memory.snapshots.Run(ctx, r.env, r.snap.WithoutLost())
+	return r.memory.snapshots.Run(ctx, r.env, r.snap.WithoutLost(), r.memory.replicas.Postponed())
 }
 
 func (r *reconciliation) refuseRunningLostNodes(ctx context.Context) outcome.Outcome {
