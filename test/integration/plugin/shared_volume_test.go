@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
@@ -33,16 +35,16 @@ func (f *fixture) addWriter(image, pvc string) {
 func TestNoMemberStartsOnAVolumeInUse(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		kind, member, image string
-		start               func(*fixture) string
+		kind, member, peer, image string
+		start                     func(*fixture) string
 	}{
 		"demo": {
-			kind: "NatsCluster", member: "demo-0", image: "nats:2",
-			start: func(f *fixture) string { return f.startNATSController(1, "") },
+			kind: "NatsCluster", member: "demo-0", peer: "demo-1", image: "nats:2",
+			start: func(f *fixture) string { return f.startNATSController(3, "") },
 		},
 		"garage": {
-			kind: "GarageCluster", member: "garage-storage-0", image: garageImage,
-			start: func(f *fixture) string { return f.startGarageOperator(1, 1) },
+			kind: "GarageCluster", member: "garage-storage-0", peer: "garage-storage-1", image: garageImage,
+			start: func(f *fixture) string { return f.startGarageOperator(2, 1) },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -63,9 +65,24 @@ func TestNoMemberStartsOnAVolumeInUse(t *testing.T) {
 			f.await("status "+name, cli.ExitNo, "also used by Pod old")
 			f.expect("plan -f "+f.file(text), cli.ExitNo, "also used by Pod old")
 
+			expectOnlyPeerRecovers := func() {
+				f.Delete("StatefulSet", c.peer)
+				f.Eventually(func() error {
+					return f.Client.Get(t.Context(), f.Key(c.peer), &appsv1.StatefulSet{})
+				}).Should(gomega.Succeed())
+				f.Consistently(isDown, 2*time.Second).Should(gomega.BeTrue())
+			}
+			expectOnlyPeerRecovers()
+
+			if c.kind == "NatsCluster" {
+				t.Log("A restart of the member is forced")
+				f.Patch(f.Object(c.kind, name), `{"metadata":{"annotations":{"`+v1beta1.AnnotationForceStep+`":"demo-0"}}}`)
+				f.Consistently(isDown, 5*time.Second).Should(gomega.BeTrue())
+			}
+
 			t.Log("The member has no StatefulSet")
 			f.Delete("StatefulSet", c.member)
-			f.Consistently(isDown, 2*time.Second).Should(gomega.BeTrue())
+			expectOnlyPeerRecovers()
 
 			f.Delete("Pod", "old")
 			f.Eventually(isDown).Should(gomega.BeFalse())

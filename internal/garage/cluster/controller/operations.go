@@ -26,7 +26,10 @@ import (
 
 // inputs returns the builder of the operations' inputs. They call it again on live state before they act.
 func (r *reconciliation) inputs() inputBuilder {
-	return inputBuilder{Env: r.env, Memory: &r.memory.observations, Volumes: r.volumes, NameConflict: r.nameConflict}
+	return inputBuilder{
+		Env: r.env, Memory: &r.memory.observations, Volumes: r.volumes,
+		NameConflict: r.nameConflict, VolumesInUse: r.volumesInUse,
+	}
 }
 
 // planLayout decides the next layout change without applying it. The operations before changeLayout consult the plan.
@@ -178,7 +181,8 @@ func (r *reconciliation) catchUp(ctx context.Context, node string) (wait.Wait, o
 }
 
 func (r *reconciliation) migrateFactor(ctx context.Context) outcome.Outcome {
-	if r.nameConflict.Blocks() && !r.snap.Cluster.Status.FactorMigration.Running() {
+	hasConflict := r.nameConflict.Blocks() || len(r.volumesInUse) > 0
+	if hasConflict && !r.snap.Cluster.Status.FactorMigration.Running() {
 		return outcome.Continue() // a migration stops every healthy node
 	}
 

@@ -50,6 +50,7 @@ type reconciliation struct {
 	// The results of the steps, each with the step that sets it.
 	retained      workload.Retained     // readObjects
 	pools         *nodepool.State       // readPools
+	volumesInUse  []wait.Wait           // startScaledNodes
 	secrets       credentials.Plan      // ensureCredentials
 	desired       workload.Objects      // renderSpec
 	holders       []disksettings.Holder // readDiskRecords: the objects that carry a record
@@ -122,7 +123,9 @@ func (r *reconciliation) restoreLabels(ctx context.Context) outcome.Outcome {
 }
 
 func (r *reconciliation) startScaledNodes(ctx context.Context) outcome.Outcome {
-	return workload.StartScaled(ctx, r.env, r.snap)
+	out := workload.StartScaled(ctx, r.env, r.snap)
+	r.volumesInUse = out.Waits
+	return out
 }
 
 func (r *reconciliation) ensureCredentials(ctx context.Context) outcome.Outcome {

@@ -75,6 +75,7 @@ func (r *reconciliation) prepareRollout(ctx context.Context) outcome.Outcome {
 	}
 	r.restarter.Unschedulable = r.restarter.FindUnschedulable(ctx, r.monitored, r.changes)
 	r.restarter.NameConflict = r.nameConflict
+	r.restarter.VolumesInUse = r.volumesInUse
 	r.restarter.Lockout = r.env.NATS.CheckLockout(ctx, r.snap, *r.rendered)
 	if !r.env.DryRun {
 		r.restarter.Admitted = r.env.NATS.CheckAdmitted(ctx, r.monitored, *r.rendered)

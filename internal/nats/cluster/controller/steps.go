@@ -60,6 +60,7 @@ type reconciliation struct {
 	certs          certificates.Result   // ensureCertificates
 	rendered       *render.Output        // renderSpec
 	nameConflict   wait.Wait             // syncWorkloads
+	volumesInUse   []wait.Wait           // syncWorkloads
 	volumes        storage.Expansion     // expandPVCs
 	monitored      observe.Snapshot      // reloadServers: like snap, but also if the system user is refused
 	changes        reload.Plan           // reloadServers
@@ -331,7 +332,8 @@ func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
 	}
 
 	r.nameConflict = applied.Conflict
-	r.noteFailure(outcome.Continue().With(applied.Conflict))
+	r.volumesInUse = applied.VolumesInUse
+	r.noteFailure(outcome.Continue().With(applied.VolumesInUse...).With(applied.Conflict))
 	r.report.Rendered = r.rendered
 	r.report.Workload = plan
 	r.report.Waiting = applied.Certificates.Waiting

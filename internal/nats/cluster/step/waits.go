@@ -1,6 +1,8 @@
 package step
 
 import (
+	"slices"
+
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -80,4 +82,9 @@ func Paused(cluster *v1beta1.NatsCluster) wait.Wait {
 func Suspended(cluster *v1beta1.NatsCluster) wait.Wait {
 	return GateResumed.If(cluster.Spec.Maintenance.IsSuspended(), "spec.maintenance.suspended is true").
 		With(wait.Resume(cluster))
+}
+
+// Concerns reports whether one of the waits is about the server.
+func Concerns(waits []wait.Wait, server string) bool {
+	return slices.ContainsFunc(waits, func(w wait.Wait) bool { return slices.Contains(w.Members, server) })
 }

@@ -34,6 +34,8 @@ type Result struct {
 	Certificates certificates.Result
 	// Conflict blocks if a running cluster continues beside foreign objects, which must still keep it from restarting.
 	Conflict wait.Wait
+	// VolumesInUse has a wait for each server that stays down because another Pod uses its PVC.
+	VolumesInUse []wait.Wait
 }
 
 // Run carries out the plan. It stops the reconcile unless the servers are ready to be updated.
@@ -53,7 +55,6 @@ func Run(
 		return result, step.Fail(snap.Cluster, err)
 	}
 
-	// The rollout would start a server that StartScaled has left at zero.
 	starting := lists.Filter(snap.Known(), func(server observe.Server) bool {
 		return slices.Contains(plan.Create, server.Name) || (server.ScaledToZero() && !mustStayDown(snap, server.Name))
 	})
@@ -61,7 +62,11 @@ func Run(
 	if err != nil {
 		return result, step.Fail(snap.Cluster, err)
 	}
-	conflicts.Installation = step.First(conflicts.Installation, shared)
+	if env.DryRun || len(snap.Known().Running()) == 0 { // a new cluster creates no Pod during a conflict
+		conflicts.Installation = step.First(conflicts.Installation, step.First(shared...))
+	}
+	result.VolumesInUse = shared
+	plan.Create = lists.Filter(plan.Create, func(name string) bool { return !step.Concerns(shared, name) })
 
 	foreignPVCs := apply.ForeignErrors("PersistentVolumeClaim", snap.Cluster.Namespace, plan.ForeignPVCs)
 	err = errors.Join(foreignPVCs, conflicts.Names)

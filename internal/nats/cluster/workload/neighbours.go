@@ -44,25 +44,25 @@ func findNeighbours(
 	return neighbours.Find(ctx, env.Live, cluster)
 }
 
-// checkVolumesUnshared blocks if a Pod outside the cluster can write to the PVC of one of the servers, which are about
-// to start. It sends no request unless one has a PVC.
+// checkVolumesUnshared returns a wait for each of the starting servers whose PVC a Pod outside the cluster can write
+// to. It sends no request unless one has a PVC.
 func checkVolumesUnshared(
 	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, starting ...observe.Server,
-) (wait.Wait, error) {
+) ([]wait.Wait, error) {
 	starting = lists.Filter(starting, func(s observe.Server) bool { return s.PVC != nil && s.Pod == nil })
 	if len(starting) == 0 {
-		return wait.Wait{}, nil
+		return nil, nil
 	}
 
 	var all corev1.PodList
 	if err := env.Live.List(ctx, &all, client.InNamespace(cluster.Namespace)); err != nil {
-		return wait.Wait{}, fmt.Errorf("listing other users of the PVCs: %w", err)
+		return nil, fmt.Errorf("listing other users of the PVCs: %w", err)
 	}
 
 	others := lists.Filter(all.Items, func(pod corev1.Pod) bool {
 		return pod.Labels[v1beta1.LabelCluster] != cluster.Name
 	})
-	return step.First(lists.Map(starting, func(server observe.Server) wait.Wait {
+	return wait.Closed(lists.Map(starting, func(server observe.Server) wait.Wait {
 		writers := others
 		if server.StatefulSet != nil || server.History().Version != "" {
 			writers = neighbours.Running(others, "nats", "nats-server")

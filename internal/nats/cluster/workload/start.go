@@ -22,7 +22,7 @@ func StartScaled(ctx context.Context, env step.Env, snap observe.Snapshot) ([]st
 		}
 
 		shared, err := checkVolumesUnshared(ctx, env, snap.Cluster, server)
-		if err != nil || shared.Blocks() { // Run reports the wait
+		if err != nil || len(shared) > 0 { // Run reports the wait
 			errs = append(errs, err)
 			continue
 		}

@@ -34,6 +34,8 @@ type Actor struct {
 	// Lockout, Admitted, NameConflict and Unschedulable are those of Input.
 	Lockout, Admitted, NameConflict wait.Wait
 	Unschedulable                   map[string]wait.Wait
+	// VolumesInUse names the stopped servers that no step may start, not even a forced one.
+	VolumesInUse []wait.Wait
 	// Reread takes a snapshot from the API server.
 	Reread observe.Rereader
 	// Journal writes the result to the cluster's status.
@@ -52,7 +54,12 @@ type Result struct {
 
 // Due reports whether a server can be restarted now. changes is the result of the reload step.
 func (a Actor) Due(snap observe.Snapshot, changes reload.Plan) bool {
-	return Decide(a.input(snap, changes), metav1.Time{}).Step != nil
+	plan := Decide(a.input(snap, changes), metav1.Time{})
+	return plan.Step != nil && !a.startsOnVolumeInUse(plan)
+}
+
+func (a Actor) startsOnVolumeInUse(plan Plan) bool {
+	return plan.Step != nil && plan.Step.Kind == Restart && step.Concerns(a.VolumesInUse, plan.Step.Server)
 }
 
 // Run decides the next step, journals it, and then performs it. changes is the result of the reload step.
@@ -66,6 +73,9 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot, changes reload.Pl
 	}
 	if err := a.fence(ctx, cluster, plan.Fence); err != nil {
 		return Result{}, outcome.Failed(err)
+	}
+	if a.startsOnVolumeInUse(plan) { // package workload reports the wait
+		return Result{Restarts: result.Restarts}, outcome.Continue()
 	}
 	if stopped := recreate.WaitOf(a.countRestart(snap, plan, result.Restarts)); stopped.Blocks() {
 		return Result{Restarts: result.Restarts}, outcome.Continue().With(stopped)
