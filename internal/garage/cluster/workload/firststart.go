@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -51,11 +52,18 @@ func admitStarts(ctx context.Context, env step.Env, snap observe.Snapshot, start
 		holders[string(observe.RecordedID(node.GarageNode))] = node.Name()
 	}
 
+	directories := sync.OnceValues(func() ([]directory, error) { return readDirectories(ctx, env.Live, snap) })
 	for _, node := range snap.Nodes {
 		var result verdict
 		var err error
 		if slices.Contains(starting, node.Name()) {
 			result, err = checkStart(ctx, env, snap, node)
+		}
+		if result.foundEmpty() { // the check's Pods have bound the PVCs
+			var all []directory
+			all, err = directories()
+			result.wait = checkOwnDirectories(node, all)
+			result.passed = !result.wait.Blocks()
 		}
 		if err == nil {
 			err = env.DeletePodsExcept(ctx, node.CheckPods, result.pod)
@@ -109,6 +117,9 @@ type verdict struct {
 	// pod is the Pod of the check that must be kept, or nil.
 	pod *corev1.Pod
 }
+
+// foundEmpty reports whether a Pod has checked the volumes, and a new node would start on them.
+func (v verdict) foundEmpty() bool { return v.passed && v.pod != nil && v.nodeID == "" }
 
 func checkStart(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) (verdict, error) {
 	desired := snap.Rendered[node.Name()]
