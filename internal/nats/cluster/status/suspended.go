@@ -22,8 +22,8 @@ func suspension(r Report) []metav1.Condition {
 		v1beta1.ReasonMaintenanceSuspended, "Reconciliation is paused until spec.maintenance.suspended is unset.")}
 }
 
-// awaitedPVCs returns the waits for the PVCs that the user exchanges during a suspension. Afterwards, they block the
-// reconcile.
+// awaitedPVCs returns the waits for the PVCs that the user exchanges during a suspension. Afterwards, package workload
+// reports them.
 func awaitedPVCs(r Report) []wait.Wait {
 	if !r.Cluster.Spec.Maintenance.IsSuspended() {
 		return nil

@@ -23,8 +23,8 @@ func StartScaled(ctx context.Context, env step.Env, snap observe.Snapshot) ([]st
 			continue
 		}
 
-		blocker, err := checkVolumesUsable(ctx, env, snap, server)
-		if err != nil || blocker.Blocks() { // Run reports the wait
+		unusable, err := checkVolumesUsable(ctx, env, snap, server)
+		if err != nil || len(unusable) > 0 { // Run reports the wait
 			errs = append(errs, err)
 			continue
 		}
@@ -46,14 +46,13 @@ func StartScaled(ctx context.Context, env step.Env, snap observe.Snapshot) ([]st
 	return started, out
 }
 
-// checkVolumesUsable blocks if one of the servers would start on a PVC that the user is exchanging, or that is in use.
+// checkVolumesUsable returns the waits of the servers that would start on a PVC that is being exchanged or is in use.
 func checkVolumesUsable(
 	ctx context.Context, env step.Env, snap observe.Snapshot, starting ...observe.Server,
-) (wait.Wait, error) {
-	if awaited := step.First(lists.Map(starting, snap.CheckPVCProvided)...); awaited.Blocks() {
-		return awaited, nil
-	}
-	return checkVolumesUnshared(ctx, env, snap.Cluster, starting...)
+) ([]wait.Wait, error) {
+	awaited := wait.Closed(lists.Map(starting, snap.CheckPVCProvided)...)
+	shared, err := checkVolumesUnshared(ctx, env, snap.Cluster, starting...)
+	return append(awaited, shared...), err
 }
 
 // mustStayDown reports whether the server's data was given up, or the server has left the meta group.
