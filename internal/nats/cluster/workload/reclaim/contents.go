@@ -12,20 +12,19 @@ import (
 const maxContentsBytes = 512 << 10
 
 // Memory has what each server last reported to store. That changes with every message, so it is written only when the
-// user stops the server. The zero value is ready to use.
+// user stops the server or its PVC is gone. The zero value is ready to use.
 type Memory struct {
 	byVolumeUID map[string]storecheck.Contents
 }
 
-// remember notes the file streams of the servers that list them, and forgets the volumes that are no longer in use.
+// remember notes the file streams of the servers that answer, and forgets the volumes that are no longer in use.
 func (m *Memory) remember(snap observe.Snapshot) {
 	next := map[string]storecheck.Contents{}
 	for _, server := range snap.Known() {
 		recorded := observe.LastSeen(snap.Cluster, server.Name).Disk.VolumeUID
 		next[recorded] = m.byVolumeUID[recorded]
 
-		isListed := snap.Reports(server.Name) && snap.Settled.Servers[server.Name].Health.Unlisted == ""
-		if isListed && server.PVC != nil {
+		if snap.Reports(server.Name) && server.PVC != nil {
 			present := string(server.PVC.UID)
 			next[present] = withReported(m.byVolumeUID[present], snap, server)
 		}
@@ -33,13 +32,15 @@ func (m *Memory) remember(snap observe.Snapshot) {
 	m.byVolumeUID = next
 }
 
-// withReported updates the contents. A server that is starting or stopping can omit streams, so it only adds to them.
+// withReported updates the contents. A poll that may have omitted streams only adds to them.
 func withReported(contents storecheck.Contents, snap observe.Snapshot, server observe.Server) storecheck.Contents {
-	if contents == nil || server.WithoutSidecars().IsServing() {
+	process := snap.Settled.Servers[server.Name]
+	isComplete := process.Health.Unlisted == "" && server.WithoutSidecars().IsServing()
+	if contents == nil || isComplete {
 		contents = storecheck.Contents{}
 	}
 
-	for _, stream := range snap.Settled.Servers[server.Name].Streams {
+	for _, stream := range process.Streams {
 		if stream.Memory {
 			continue
 		}
@@ -51,8 +52,8 @@ func withReported(contents storecheck.Contents, snap observe.Snapshot, server ob
 	return contents
 }
 
-// expectedContents returns the next value of storecheck.ContentsKey. It lasts from when the user stops the server until
-// that resumes on the same PVC, or the status has judged another.
+// expectedContents returns the next value of storecheck.ContentsKey. It lasts from when the user stops the server, or
+// its PVC is gone, until the server resumes on the same PVC, or the status has judged another.
 func (m *Memory) expectedContents(cluster *v1beta1.NatsCluster, server observe.Server) []byte {
 	isKeptStopped := server.ScaledToZero() && cluster.Spec.Maintenance.IsSuspended()
 	if server.HasRecordedPVC(cluster) && !isKeptStopped {
@@ -60,7 +61,8 @@ func (m *Memory) expectedContents(cluster *v1beta1.NatsCluster, server observe.S
 	}
 
 	contents := m.byVolumeUID[observe.LastSeen(cluster, server.Name).Disk.VolumeUID]
-	if contents == nil || !server.ScaledToZero() {
+	mayStillWrite := server.PVCTerminating() && server.Pod != nil
+	if len(contents) == 0 || mayStillWrite {
 		return server.ConfigMap.BinaryData[storecheck.ContentsKey]
 	}
 

@@ -6,6 +6,7 @@ import (
 	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -26,10 +27,11 @@ func TestContentsAreExpectedFromTheStopUntilTheCopyIsJudged(t *testing.T) {
 	cluster.Status.Servers = []v1beta1.ServerStatus{{Name: server.Name, Disk: v1beta1.DiskStatus{VolumeUID: "old"}}}
 
 	var memory Memory
+	var health settled.Health
 	poll := func(streams ...settled.StoredStream) string {
 		snap := observe.Snapshot{Cluster: cluster, Servers: fact.Known(observe.Servers{server})}
 		if len(streams) > 0 {
-			snap.Settled.Servers = map[string]settled.ServerFacts{server.Name: {Streams: streams}}
+			snap.Settled.Servers = map[string]settled.ServerFacts{server.Name: {Streams: streams, Health: health}}
 		}
 		memory.remember(snap)
 		contents := memory.expectedContents(cluster, server)
@@ -44,6 +46,7 @@ func TestContentsAreExpectedFromTheStopUntilTheCopyIsJudged(t *testing.T) {
 	g.Expect(poll(stream("ONE", 5), stream("TWO", 0), stream("CACHE", 1))).To(gomega.BeEmpty(), "running")
 
 	server.StatefulSet.Spec.Replicas = new(int32(0))
+	health.Unlisted = "it has no meta leader"
 	g.Expect(poll(stream("ONE", 6))).To(gomega.Equal(want), "stopping")
 
 	cluster.Spec.Maintenance.Suspended = nil
@@ -60,4 +63,11 @@ func TestContentsAreExpectedFromTheStopUntilTheCopyIsJudged(t *testing.T) {
 
 	cluster.Status.Servers[0].Disk.VolumeUID = "new"
 	g.Expect(poll(stream("ONE", 9))).To(gomega.BeEmpty(), "judged")
+
+	server.Pod = &corev1.Pod{}
+	server.PVC.DeletionTimestamp = new(metav1.Now())
+	g.Expect(poll(stream("ONE", 10))).To(gomega.BeEmpty(), "running on a deleted PVC")
+
+	server = observe.Server{Name: server.Name, ConfigMap: server.ConfigMap}
+	g.Expect(poll()).To(gomega.Equal(`{"A":{"ONE":10}}`), "the StatefulSet and the PVC are gone")
 }

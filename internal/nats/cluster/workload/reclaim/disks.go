@@ -76,13 +76,16 @@ func retireDisk(cluster *v1beta1.NatsCluster, server observe.Server) map[string]
 // container reads them.
 func publishDiskRecords(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory) error {
 	for _, server := range snap.Known() {
-		if server.PVC == nil || server.ConfigMap == nil {
+		if server.ConfigMap == nil {
 			continue
 		}
 
-		retired := []byte(server.PVC.Annotations[v1beta1.AnnotationRetiredDisks])
-		contents := memory.expectedContents(snap.Cluster, server)
 		files := server.ConfigMap.BinaryData
+		retired := files[storecheck.RetiredKey] // which the next PVC may inherit
+		if server.PVC != nil {
+			retired = []byte(server.PVC.Annotations[v1beta1.AnnotationRetiredDisks])
+		}
+		contents := memory.expectedContents(snap.Cluster, server)
 		if slices.Equal(files[storecheck.RetiredKey], retired) && slices.Equal(files[storecheck.ContentsKey], contents) {
 			continue
 		}
