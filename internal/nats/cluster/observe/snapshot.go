@@ -160,17 +160,12 @@ const annotationProvisioner = "volume.kubernetes.io/storage-provisioner"
 
 // HasNewVolume reports whether the server's PVC is unused, and was provisioned empty.
 func (s Snapshot) HasNewVolume(server Server) bool {
-	return s.HasUnusedVolume(server) && server.WasProvisionedEmpty()
-}
-
-// WasProvisionedEmpty reports whether the server has a PVC whose volume was created for it without a data source.
-func (s Server) WasProvisionedEmpty() bool {
-	if s.PVC == nil {
+	if !s.HasUnusedVolume(server) {
 		return false
 	}
 
-	isRestored := s.PVC.Spec.DataSource != nil || s.PVC.Spec.DataSourceRef != nil
-	return s.PVC.Annotations[annotationProvisioner] != "" && !isRestored
+	isRestored := server.PVC.Spec.DataSource != nil || server.PVC.Spec.DataSourceRef != nil
+	return server.PVC.Annotations[annotationProvisioner] != "" && !isRestored
 }
 
 // HasNoStatus reports whether no reconcile has reported on the cluster yet, because it is new or was recreated.

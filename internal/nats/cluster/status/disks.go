@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -22,7 +23,7 @@ import (
 //
 // The ID of the disk decides whether it has changed. The marker is also compared if the disk has no ID, or if the
 // container has restarted since the init container ran; see marker.go. The same ID on another PVC is a copy, which is
-// the same disk if the init container finds it complete.
+// the same disk unless it lacks something that the controller has recorded.
 
 // withDisk records the disk that the server has now. If that is another one, it forgets what was on the old disk.
 func withDisk(r Report, server observe.Server, entry v1beta1.ServerStatus, now time.Time) v1beta1.ServerStatus {
@@ -40,7 +41,7 @@ func withDisk(r Report, server observe.Server, entry v1beta1.ServerStatus, now t
 		previous.ID = server.History().Disk // which outlives the status
 	}
 
-	if awaitsCheckOfCopy(r, server, previous, found) {
+	if mayBeLoadingCopy(r, server, previous, found) {
 		return entry
 	}
 
@@ -100,7 +101,7 @@ func isSameDisk(r Report, server observe.Server, previous, found v1beta1.DiskSta
 	case previous.ID != "":
 		// The store can be erased around the ID. On a standalone server, that looks like the deletion of its streams.
 		isErased := isMarkerLost && hasOutdatedCheck(server) && r.Cluster.Spec.Replicas > 1
-		isPartialCopy := isOtherVolume(previous, found) && !isCompleteCopy(server)
+		isPartialCopy := isOtherVolume(previous, found) && lacksRecordedData(r, server, previous.Marker)
 		return previous.ID == found.ID && !isErased && !isPartialCopy
 	case previous.ChangedAt != nil && found.ID == server.History().Disk: // it is back before its successor has got an ID
 		return false
@@ -112,21 +113,39 @@ func isOtherVolume(previous, found v1beta1.DiskStatus) bool {
 	return previous.VolumeUID != "" && previous.VolumeUID != found.VolumeUID
 }
 
-// awaitsCheckOfCopy reports whether a server runs on another PVC, but its Pod has yet to report what that contained.
-func awaitsCheckOfCopy(r Report, server observe.Server, previous, found v1beta1.DiskStatus) bool {
+// mayBeLoadingCopy reports whether a server runs on another PVC, but has yet to show whether that is a complete copy.
+func mayBeLoadingCopy(r Report, server observe.Server, previous, found v1beta1.DiskStatus) bool {
 	if previous.ID == "" || !isOtherVolume(previous, found) || !r.snapshot().Reports(server.Name) {
 		return false
 	}
-	return server.AwaitsStoreCheck() && !isNewDiskPlanned(r, server, previous, found)
+	if found.ID != previous.ID {
+		return server.AwaitsStoreCheck() && !isNewDiskPlanned(r, server, previous, found)
+	}
+	if _, isCompared := server.FoundCompleteCopy(); isCompared {
+		return false
+	}
+
+	process := r.Settled.Servers[server.Name]
+	isLoading := process.Health.Unlisted != "" || !server.WithoutSidecars().IsServing()
+	return isLoading && !isBehindMarker(process, previous.Marker) // new messages would soon hide that
 }
 
-// isCompleteCopy returns the result of the init container. Without one, files that were put on a new, empty PVC count
-// as incomplete. A volume that was bound again, or restored from a snapshot or with its PVC's records, does not.
-func isCompleteCopy(server observe.Server) bool {
-	if isComplete, known := server.FoundCompleteCopy(); known {
-		return isComplete
+// lacksRecordedData returns the result of the init container. Without one, it reports whether the marked stream has
+// gone back, or a standalone server has lost a stream. In a cluster, clients can delete a stopped server's streams.
+func lacksRecordedData(r Report, server observe.Server, marker v1beta1.DiskMarker) bool {
+	if isComplete, isCompared := server.FoundCompleteCopy(); isCompared {
+		return !isComplete
 	}
-	return !server.WasProvisionedEmpty() || server.History().Disk != ""
+
+	process := r.Settled.Servers[server.Name]
+	if isBehindMarker(process, marker) || hasLostMarker(r.Cluster, process, marker) {
+		return true
+	}
+
+	// The status has only the first names of a long list, so any that are missing would change those.
+	present := process.Unreplicated.Names()
+	all := slices.Concat(present, observe.LastSeen(r.Cluster, server.Name).UnreplicatedStreams)
+	return r.Cluster.Spec.Replicas == 1 && !slices.Equal(observe.BoundInventory(present), observe.BoundInventory(all))
 }
 
 // isNewDiskPlanned reports whether the server has never run, was replaced, or has no PVC and was restarted by a

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 )
 
@@ -140,11 +141,11 @@ func TestOnlyAnUnplannedChangeOfDiskIsReported(t *testing.T) {
 	}
 }
 
-func TestCopyOnANewPVCIsLostUnlessItIsComplete(t *testing.T) {
-	copied := func(result string) reportEdit { return onDisk("new", oldDisk+" "+storecheck.UsedRecord+result) }
-	provisioned := func(r *Report) {
-		metav1.SetMetaDataAnnotation(&firstServer(r).PVC.ObjectMeta, "volume.kubernetes.io/storage-provisioner", "local")
-	}
+func TestCopyOnANewPVCIsLostOnlyIfItLacksData(t *testing.T) {
+	standalone := func(r *Report) { r.Cluster.Spec.Replicas = 1 }
+	copied := onDisk("new", oldDisk+" "+storecheck.UsedRecord)
+	compared := func(result string) reportEdit { return onDisk("new", oldDisk+" "+storecheck.UsedRecord+result) }
+	loading := editProcess(func(process *settled.ServerFacts) { process.Health.Unlisted = "it is starting" })
 	unchecked := func(r *Report) {
 		onDisk("new", "")(r)
 		firstServer(r).Pod.Spec.InitContainers = []corev1.Container{{Name: storecheck.Command, Image: "controller"}}
@@ -161,26 +162,31 @@ func TestCopyOnANewPVCIsLostUnlessItIsComplete(t *testing.T) {
 		found  []reportEdit
 		isLost bool
 	}{
-		"complete":                  {found: []reportEdit{copied(storecheck.CompleteRecord), provisioned}},
-		"not compared, bound again": {found: []reportEdit{copied("")}},
-		"not compared, restored":    {found: []reportEdit{copied(""), withRecordedDisk, provisioned}},
+		"complete":         {found: []reportEdit{copied, storingStreamOne, inProcess("new", fiveValues)}},
+		"messages expired": {found: []reportEdit{copied, storingStreamOne, inProcess("new", written(6, 5, markedAt))}},
 
-		"not compared": {found: []reportEdit{copied(""), provisioned}, isLost: true},
-		"empty":        {found: []reportEdit{onDisk("new", newDisk), inProcess("new")}, isLost: true},
-		"partial, then written": {
-			found:  []reportEdit{copied(storecheck.PartialRecord), storingStreamOne, inProcess("new", written(1, 9, markedAt))},
+		"older": {found: []reportEdit{copied, storingStreamOne, inProcess("new", written(1, 4, markedAt))}, isLost: true},
+		"empty": {found: []reportEdit{onDisk("new", newDisk), inProcess("new")}, isLost: true},
+
+		"older, loading": {found: []reportEdit{copied, inProcess("new", written(1, 4, markedAt)), loading}, isLost: true},
+		"lacks a stream": {found: []reportEdit{copied, inProcess("new"), recreating("A/TWO")}, isLost: true},
+
+		"found complete, loading": {found: []reportEdit{compared(storecheck.CompleteRecord), inProcess("new"), loading}},
+		"found partial, then written": {
+			found:  []reportEdit{compared(storecheck.PartialRecord), storingStreamOne, inProcess("new", fiveValues)},
 			isLost: true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := gomega.NewWithT(t)
-			status := Build(healthy(onDisk("pvc", oldDisk), storingStreamOne, inProcess("old", fiveValues)), now)
+			status := Build(healthy(standalone, onDisk("pvc", oldDisk), storingStreamOne, inProcess("old", fiveValues)), now)
 			observeNext := func(edits ...reportEdit) {
-				status = Build(healthy(append([]reportEdit{following(status)}, edits...)...), now)
+				status = Build(healthy(append([]reportEdit{standalone, following(status)}, edits...)...), now)
 			}
 
 			observeNext(unchecked, pending)
 			observeNext(unchecked, inProcess("new"))
+			observeNext(copied, inProcess("new"), loading)
 			g.Expect(status.MessageLoss).To(gomega.BeZero(), "the contents are unknown")
 
 			observeNext(tc.found...)

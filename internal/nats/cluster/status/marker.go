@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -52,7 +53,16 @@ func hasLostMarker(cluster *v1beta1.NatsCluster, process settled.ServerFacts, ma
 	return stream.FirstSeq <= uint64(marker.Sequence) && isYounger
 }
 
+// isBehindMarker reports whether the marked stream ends before the marked message.
+func isBehindMarker(process settled.ServerFacts, marker v1beta1.DiskMarker) bool {
+	stream, exists := findMarked(process, marker)
+	return exists && stream.LastSeq < uint64(marker.Sequence)
+}
+
 // nextMarker returns the marker of a disk that has not changed. It is zero if no message exists only there.
+//
+// A user who exchanges a volume suspends the cluster first. The marker then moves once to the newest message, which
+// every older copy lacks.
 func nextMarker(
 	cluster *v1beta1.NatsCluster, process settled.ServerFacts, marker v1beta1.DiskMarker,
 ) v1beta1.DiskMarker {
@@ -70,15 +80,28 @@ func nextMarker(
 		return v1beta1.DiskMarker{}
 	}
 
+	isCurrent := exists && process.ID == marker.ProcessID
+	if cluster.Spec.Maintenance.IsSuspended() {
+		if isCurrent && meta.IsStatusConditionTrue(cluster.Status.Conditions, v1beta1.ConditionSuspended) {
+			return marker
+		}
+		latest := slices.MaxFunc(written, func(a, b settled.StreamProgress) int { return a.LastTime.Compare(b.LastTime) })
+		return markLast(process, latest)
+	}
+
 	furthest := slices.MaxFunc(written, func(a, b settled.StreamProgress) int { return cmp.Compare(a.LastSeq, b.LastSeq) })
-	sequence := int64(furthest.LastSeq)
-	if exists && process.ID == marker.ProcessID && sequence/markerGrowth < marker.Sequence {
+	if isCurrent && int64(furthest.LastSeq)/markerGrowth < marker.Sequence {
 		return marker
 	}
+	return markLast(process, furthest)
+}
+
+// markLast returns the marker for the last message of the stream.
+func markLast(process settled.ServerFacts, stream settled.StreamProgress) v1beta1.DiskMarker {
 	return v1beta1.DiskMarker{
-		Stream:    digestStream(furthest),
-		Sequence:  sequence,
-		StoredAt:  new(metav1.NewTime(furthest.LastTime.Truncate(time.Second))),
+		Stream:    digestStream(stream),
+		Sequence:  int64(stream.LastSeq),
+		StoredAt:  new(metav1.NewTime(stream.LastTime.Truncate(time.Second))),
 		ProcessID: process.ID,
 	}
 }

@@ -211,3 +211,22 @@ func TestStandaloneServerWithoutStreamsHasNothingToLose(t *testing.T) {
 
 	gomega.NewWithT(t).Expect(after.MessageLoss).To(gomega.BeZero())
 }
+
+func TestCopyFromBeforeTheSuspensionIsLost(t *testing.T) {
+	g := gomega.NewWithT(t)
+	original := onDisk("pvc", oldDisk)
+	suspended := func(r *Report) { r.Cluster.Spec.Maintenance.Suspended = new(true) }
+	idle := written(1, 9000, markedAt)
+	idle.Group.Stream = "TWO"
+	status := Build(healthy(original, storingStreamOne, inProcess("old", idle, fiveValues)), now)
+
+	for _, last := range []uint64{6, 7} {
+		process := inProcess("old", idle, written(1, last, now.Add(time.Minute)))
+		status = Build(healthy(following(status), suspended, original, storingStreamOne, process), now)
+	}
+	g.Expect(status.Servers[0].Disk.Marker.Sequence).To(gomega.BeEquivalentTo(6), "the marker moves once")
+
+	restored := onDisk("new", oldDisk+" "+storecheck.UsedRecord)
+	status = Build(healthy(following(status), restored, storingStreamOne, inProcess("new", idle, fiveValues)), now)
+	g.Expect(status.MessageLoss.Disks).To(gomega.HaveLen(1))
+}
