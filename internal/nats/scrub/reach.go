@@ -13,7 +13,11 @@ import (
 // Reaches reports whether the files of a stopped server have the stream up to the sequence, which may be 0. A deleted
 // message counts, because the server keeps a record of a stream's end. If they do, it usually reads only one block.
 func (s Store) Reaches(ctx context.Context, id StreamID, sequence uint64) (bool, error) {
-	if _, err := os.Stat(s.streamFile(id, "meta.inf")); errors.Is(err, fs.ErrNotExist) {
+	lacks := func(name string) bool {
+		_, err := os.Stat(s.streamFile(id, name))
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	if lacks("meta.inf") || lacks("meta.sum") {
 		return false, nil
 	}
 	key, err := s.readKey(id, "meta.key", id.Name)
@@ -23,6 +27,12 @@ func (s Store) Reaches(ctx context.Context, id StreamID, sequence uint64) (bool,
 	numbers, _, err := s.blocks(id)
 	if err != nil {
 		return false, err
+	}
+
+	// The server writes an index when it stops. Without one, it would take missing blocks for deleted messages.
+	hasGap := len(numbers) > 0 && slices.Max(numbers)-slices.Min(numbers) >= len(numbers)
+	if hasGap && lacks("msgs/"+indexFile) {
+		return false, nil
 	}
 
 	run := &scan{Store: s, onProgress: func(Progress) {}}

@@ -52,6 +52,32 @@ func TestFilesReachExactlyTheLastSequence(t *testing.T) {
 	}
 }
 
+func TestInterruptedCopyDoesNotReachTheLastSequence(t *testing.T) {
+	const count = 750 // at least three blocks
+	for entry := range strings.SplitSeq(os.Getenv("HOLDFAST_NATS_SERVERS"), ",") {
+		version, program, _ := strings.Cut(entry, "=")
+		for _, missing := range [][]string{{"meta.sum"}, {"msgs/2.blk", "msgs/" + indexFile}} {
+			t.Run(version+" "+missing[0], func(t *testing.T) {
+				id := StreamID{Account: "$G", Name: "LONG"}
+				l := start(t, program, "")
+				l.create(jetstream.StreamConfig{Name: id.Name})
+				for i := range count {
+					l.publish(id.Name, i)
+				}
+				l.ok(nil, l.server.Stop())
+				l.Expect(l.store.streamFile(id, "msgs/3.blk")).To(gomega.BeAnExistingFile())
+				l.Expect(l.store.Reaches(t.Context(), id, count)).To(gomega.BeTrue())
+
+				for _, name := range missing {
+					l.ok(nil, os.Remove(l.store.streamFile(id, name)))
+				}
+
+				l.Expect(l.store.Reaches(t.Context(), id, count)).To(gomega.BeFalse())
+			})
+		}
+	}
+}
+
 func (l *lab) createStreamsWithVariousEnds() {
 	const count = 250 // more than one block
 	ctx := l.tb.Context()
