@@ -53,7 +53,7 @@ func TestFilesReachExactlyTheLastSequence(t *testing.T) {
 }
 
 func TestInterruptedCopyDoesNotReachTheLastSequence(t *testing.T) {
-	const count = 750 // at least three blocks
+	const count = 500 // three blocks
 	for entry := range strings.SplitSeq(os.Getenv("HOLDFAST_NATS_SERVERS"), ",") {
 		version, program, _ := strings.Cut(entry, "=")
 		for _, missing := range [][]string{{"meta.sum"}, {"msgs/2.blk", "msgs/" + indexFile}} {
