@@ -50,6 +50,7 @@ type reconciliation struct {
 	// The results of the steps, each with the step that sets it.
 	retained      workload.Retained     // readObjects
 	pools         *nodepool.State       // readPools
+	volumesInUse  []wait.Wait           // startScaledNodes
 	secrets       credentials.Plan      // ensureCredentials
 	desired       workload.Objects      // renderSpec
 	holders       []disksettings.Holder // readDiskRecords: the objects that carry a record
@@ -103,6 +104,9 @@ func (r *reconciliation) readNodesAndPVCs(ctx context.Context) error {
 		return err
 	}
 	r.snap.Nodes = nodes
+	if err := workload.FindAwaitedPVCs(ctx, r.env.Live, r.snap); err != nil {
+		return err
+	}
 
 	// The nodes are reported even if this fails.
 	r.retained, err = workload.FindRetained(ctx, r.env.Client, r.snap)
@@ -122,7 +126,9 @@ func (r *reconciliation) restoreLabels(ctx context.Context) outcome.Outcome {
 }
 
 func (r *reconciliation) startScaledNodes(ctx context.Context) outcome.Outcome {
-	return workload.StartScaled(ctx, r.env, r.snap)
+	out := workload.StartScaled(ctx, r.env, r.snap)
+	r.volumesInUse = out.Waits
+	return out
 }
 
 func (r *reconciliation) ensureCredentials(ctx context.Context) outcome.Outcome {
@@ -375,7 +381,7 @@ func (r *reconciliation) snapshotMetadata(ctx context.Context) outcome.Outcome {
 	if r.isSuspended() {
 		return outcome.Continue()
 	}
-	return r.memory.snapshots.Run(ctx, r.env, r.snap.WithoutLost())
+	return r.memory.snapshots.Run(ctx, r.env, r.snap.WithoutLost(), r.memory.replicas.Postponed())
 }
 
 func (r *reconciliation) refuseRunningLostNodes(ctx context.Context) outcome.Outcome {

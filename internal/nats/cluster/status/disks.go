@@ -23,7 +23,7 @@ import (
 //
 // The ID of the disk decides whether it has changed. The marker is also compared if the disk has no ID, or if the
 // container has restarted since the init container ran; see marker.go. The same ID on another PVC is a copy, which is
-// the same disk unless it lacks something that the status has recorded.
+// the same disk unless it lacks something that the controller has recorded.
 
 // withDisk records the disk that the server has now. If that is another one, it forgets what was on the old disk.
 func withDisk(r Report, server observe.Server, entry v1beta1.ServerStatus, now time.Time) v1beta1.ServerStatus {
@@ -121,15 +121,22 @@ func mayBeLoadingCopy(r Report, server observe.Server, previous, found v1beta1.D
 	if found.ID != previous.ID {
 		return server.AwaitsStoreCheck() && !isNewDiskPlanned(r, server, previous, found)
 	}
+	if _, isCompared := server.FoundCompleteCopy(); isCompared {
+		return false
+	}
 
 	process := r.Settled.Servers[server.Name]
 	isLoading := process.Health.Unlisted != "" || !server.WithoutSidecars().IsServing()
 	return isLoading && !isBehindMarker(process, previous.Marker) // new messages would soon hide that
 }
 
-// lacksRecordedData reports whether the marked stream has gone back, or a standalone server has lost a stream. In a
-// cluster, clients can delete the streams of a server that is stopped.
+// lacksRecordedData returns the result of the init container. Without one, it reports whether the marked stream has
+// gone back, or a standalone server has lost a stream. In a cluster, clients can delete a stopped server's streams.
 func lacksRecordedData(r Report, server observe.Server, marker v1beta1.DiskMarker) bool {
+	if isComplete, isCompared := server.FoundCompleteCopy(); isCompared {
+		return !isComplete
+	}
+
 	process := r.Settled.Servers[server.Name]
 	if isBehindMarker(process, marker) || hasLostMarker(r.Cluster, process, marker) {
 		return true

@@ -144,6 +144,7 @@ func TestOnlyAnUnplannedChangeOfDiskIsReported(t *testing.T) {
 func TestCopyOnANewPVCIsLostOnlyIfItLacksData(t *testing.T) {
 	standalone := func(r *Report) { r.Cluster.Spec.Replicas = 1 }
 	copied := onDisk("new", oldDisk+" "+storecheck.UsedRecord)
+	compared := func(result string) reportEdit { return onDisk("new", oldDisk+" "+storecheck.UsedRecord+result) }
 	loading := editProcess(func(process *settled.ServerFacts) { process.Health.Unlisted = "it is starting" })
 	unchecked := func(r *Report) {
 		onDisk("new", "")(r)
@@ -169,6 +170,12 @@ func TestCopyOnANewPVCIsLostOnlyIfItLacksData(t *testing.T) {
 
 		"older, loading": {found: []reportEdit{copied, inProcess("new", written(1, 4, markedAt)), loading}, isLost: true},
 		"lacks a stream": {found: []reportEdit{copied, inProcess("new"), recreating("A/TWO")}, isLost: true},
+
+		"found complete, loading": {found: []reportEdit{compared(storecheck.CompleteRecord), inProcess("new"), loading}},
+		"found partial, then written": {
+			found:  []reportEdit{compared(storecheck.PartialRecord), storingStreamOne, inProcess("new", fiveValues)},
+			isLost: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := gomega.NewWithT(t)

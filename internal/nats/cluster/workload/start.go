@@ -5,7 +5,9 @@ import (
 	"errors"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
@@ -21,8 +23,8 @@ func StartScaled(ctx context.Context, env step.Env, snap observe.Snapshot) ([]st
 			continue
 		}
 
-		shared, err := checkVolumesUnshared(ctx, env, snap.Cluster, server)
-		if err != nil || shared.Blocks() { // Run reports the wait
+		unusable, err := checkVolumesUsable(ctx, env, snap, server)
+		if err != nil || len(unusable) > 0 { // Run reports the wait
 			errs = append(errs, err)
 			continue
 		}
@@ -42,6 +44,15 @@ func StartScaled(ctx context.Context, env step.Env, snap observe.Snapshot) ([]st
 		return started, outcome.Continue().With(out.Waits...)
 	}
 	return started, out
+}
+
+// checkVolumesUsable returns the waits of the servers that would start on a PVC that is being exchanged or is in use.
+func checkVolumesUsable(
+	ctx context.Context, env step.Env, snap observe.Snapshot, starting ...observe.Server,
+) ([]wait.Wait, error) {
+	awaited := wait.Closed(lists.Map(starting, snap.CheckPVCProvided)...)
+	shared, err := checkVolumesUnshared(ctx, env, snap.Cluster, starting...)
+	return append(awaited, shared...), err
 }
 
 // mustStayDown reports whether the server's data was given up, or the server has left the meta group.

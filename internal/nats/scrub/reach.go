@@ -1,0 +1,61 @@
+package scrub
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+)
+
+// Reaches reports whether the files of a stopped server have the stream up to the sequence, which may be 0. A deleted
+// message counts, because the server keeps a record of a stream's end. If they do, it usually reads only one block.
+func (s Store) Reaches(ctx context.Context, id StreamID, sequence uint64) (bool, error) {
+	lacks := func(name string) bool {
+		_, err := os.Stat(s.streamFile(id, name))
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	if lacks("meta.inf") || lacks("meta.sum") {
+		return false, nil
+	}
+	key, err := s.readKey(id, "meta.key", id.Name)
+	if err != nil {
+		return false, err
+	}
+	numbers, _, err := s.blocks(id)
+	if err != nil {
+		return false, err
+	}
+
+	// The server writes an index when it stops. Without one, it would take missing blocks for deleted messages.
+	hasGap := len(numbers) > 0 && slices.Max(numbers)-slices.Min(numbers) >= len(numbers)
+	if hasGap && lacks("msgs/"+indexFile) {
+		return false, nil
+	}
+
+	run := &scan{Store: s, onProgress: func(Progress) {}}
+	latest := run.readIndex(ctx, id, key)
+	exists := func(number int) bool {
+		_, found := slices.BinarySearch(numbers, number)
+		return found
+	}
+	switch {
+	case latest.last >= sequence && !lists.All(latest.blocks, exists): // an earlier index can list expired blocks
+		return false, nil
+	case sequence == 0 || latest.absent.Has(sequence):
+		return true, nil
+	}
+
+	for _, number := range slices.Backward(numbers) {
+		records, err := run.readBlock(ctx, id, number)
+		if err != nil {
+			return false, err
+		}
+		if slices.ContainsFunc(records, func(r record) bool { return r.sequence >= sequence }) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
