@@ -17,7 +17,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/test/cluster/images"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
@@ -127,29 +126,6 @@ func (f existingGarage) expectMoved(load *ledger.Client, id string) {
 	f.ExpectLoadIntact(load)
 }
 
-// expectSidecarOnlyOnRequest restarts a single node whose volume only one Pod can mount. Velero can restore its Pod as
-// long as that has no ephemeral container.
-func (f existingGarage) expectSidecarOnlyOnRequest() {
-	f.Helper()
-	const node = "garage-a"
-	f.kubectl("delete", "pod", node+"-0")
-	f.Until(2*time.Minute, "noticing the restart", func(cluster *v1beta2.GarageCluster) (bool, string) {
-		return !strings.Contains(garageenv.Summary(cluster), "is postponed"), garageenv.Summary(cluster)
-	})
-	f.Until(5*time.Minute, "fully replicated again", func(cluster *v1beta2.GarageCluster) (bool, string) {
-		return strings.Contains(garageenv.Summary(cluster), "is postponed"), garageenv.Summary(cluster)
-	})
-	if got := f.Pods()[node].Spec.EphemeralContainers; len(got) > 0 {
-		f.Errorf("EphemeralContainers = %+v, want none", got)
-	}
-
-	f.kubectl("annotate", "garagecluster/garage", common.AnnotationVerify+"=now")
-	f.Until(5*time.Minute, "checked in the sidecar", func(cluster *v1beta2.GarageCluster) (bool, string) {
-		record := f.Nodes()[node].Status.Replication
-		return record.DatabaseTrusted(), garageenv.Summary(cluster)
-	})
-}
-
 // TestExistingGarageKeepsItsData follows the guide as a careless user would.
 func TestExistingGarageKeepsItsData(t *testing.T) {
 	tier.FullOnly(t)
@@ -190,13 +166,12 @@ func TestExistingGarageKeepsItsData(t *testing.T) {
 
 		f.applySample()
 		f.expectRefusal("engine of the GarageCluster to sqlite")
-		f.applySample("engine: lmdb", "engine: sqlite")
+		f.applySample("engine: lmdb", "engine: sqlite", "    resources:", "    diskScan: Sidecar\n    resources:")
 		f.expectRefusal(`denied "data" on PVC garage`)
 		f.Must(os.Chown(data, 1000, 1000))
 		f.kubectl("delete", "pods", "-l", v1beta2.LabelCluster)
 
 		f.expectMoved(load, id)
-		f.expectSidecarOnlyOnRequest()
 	})
 
 	t.Run("two nodes", func(t *testing.T) {

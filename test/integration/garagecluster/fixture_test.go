@@ -29,7 +29,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
@@ -57,8 +56,6 @@ type fixture struct {
 	requests env.Requests
 	// failingTask is the subcommand whose Pods fail.
 	failingTask atomic.Value
-	// mountsOnce denies the volumes to the Pods of scans, as SELinux does.
-	mountsOnce atomic.Bool
 }
 
 // start returns a fixture with real servers and a controller that watches only its namespace.
@@ -85,9 +82,6 @@ func startServers(tb testing.TB, servers map[string]string) *fixture {
 }
 
 func (l *fixture) runTask(args []string, folder func(string) (string, error)) (message string, code int32) {
-	if l.mountsOnce.Load() && diskscan.IsScan(args[0]) {
-		return "open " + args[len(args)-1] + ": permission denied", 1
-	}
 	if l.failingTask.Load() == args[0] {
 		return "permission denied", 1
 	}

@@ -262,30 +262,6 @@ func TestBlockRepairNeedsAnIntactDatabase(t *testing.T) {
 	l.Expect(l.blocksOf(firstNode)).To(gomega.And(gomega.BeZero(), gomega.BeNumerically("<", files)))
 }
 
-// The Pod gets no sidecar, which would keep Velero from restoring it, until a verification needs the check.
-func TestRestartOnVolumesThatMountOnceNeedsNoSidecar(t *testing.T) {
-	tier.FullOnly(t)
-	t.Parallel()
-	l, stop := startRecoveries(t, 1, 1)
-	l.awaitReplication(v1beta2.ReasonReplicasVerified)
-	sidecars := func() []string { return render.Scanners(env.Get(l, threePods[0], &corev1.Pod{})) }
-
-	l.mountsOnce.Store(true)
-	l.kubelet.Kill(threePods[0])
-	l.Eventually(l.fullyReplicated, drainTimeout).Should(gomega.And(
-		gomega.HaveField("Status", metav1.ConditionTrue), gomega.HaveField("Message", gomega.ContainSubstring("postponed"))))
-	l.Expect(l.nodes()[firstNode].Status.LastSnapshotAt).To(gomega.BeNil())
-
-	stop()
-	l.awaitSnapshots()
-	l.Expect(sidecars()).To(gomega.BeEmpty())
-
-	l.startController(controllerOptions{clock: l.clock})
-	l.requestVerification()
-	l.Eventually(sidecars).Should(gomega.HaveLen(1))
-	l.Expect(l.blockRepairs(1)).To(gomega.HaveEach(0))
-}
-
 // connectNodes stands in for an operator that is down. Garage saves its list of peers once a minute, so a node that was
 // killed earlier does not find them by itself.
 func (l *fixture) connectNodes() error {

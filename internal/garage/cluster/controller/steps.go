@@ -381,7 +381,7 @@ func (r *reconciliation) snapshotMetadata(ctx context.Context) outcome.Outcome {
 	if r.isSuspended() {
 		return outcome.Continue()
 	}
-	return r.memory.snapshots.Run(ctx, r.env, r.snap.WithoutLost(), r.memory.replicas.Postponed())
+	return r.memory.snapshots.Run(ctx, r.env, r.snap.WithoutLost())
 }
 
 func (r *reconciliation) refuseRunningLostNodes(ctx context.Context) outcome.Outcome {

@@ -74,6 +74,8 @@ type Scan struct {
 	Request diskscan.Request
 	// Pod runs the scan if there is no sidecar.
 	Pod *corev1.Pod
+	// Routine is true if no operation waits for the scan. It then never falls back to the sidecar.
+	Routine bool
 }
 
 // DiskScanPod returns a Pod that scans a node's data directories, on the same Kubernetes node as its Garage Pod. The

@@ -2,7 +2,6 @@ package housekeeping
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -35,11 +34,8 @@ type attempt struct {
 	endedAt time.Time
 }
 
-// Run starts the snapshots that are due, and records those that have ended. postponed names the nodes whose check
-// for a rollback can wait indefinitely, because nothing suggests one.
-func (s Snapshots) Run(
-	ctx context.Context, env step.Env, snap observe.Snapshot, postponed []string,
-) (out outcome.Outcome) {
+// Run starts the snapshots that are due, and records those that have ended.
+func (s Snapshots) Run(ctx context.Context, env step.Env, snap observe.Snapshot) (out outcome.Outcome) {
 	now := env.Clock.Now()
 	for _, node := range snap.Nodes {
 		if node.GarageNode.Status.Replication.UnknownBlock != "" && render.OperatorSnapshots(snap.Cluster, node.GarageNode) {
@@ -56,7 +52,7 @@ func (s Snapshots) Run(
 			}
 			continue
 		}
-		if !isSnapshotDue(snap, node, postponed, now) {
+		if !isSnapshotDue(snap, node, now) {
 			continue
 		}
 
@@ -99,14 +95,14 @@ func (a *attempt) record(ctx context.Context, env step.Env, node *v1beta1.Garage
 }
 
 // isSnapshotDue reports whether the operator should take a snapshot of the node now.
-func isSnapshotDue(snap observe.Snapshot, node observe.Node, postponed []string, now time.Time) bool {
+func isSnapshotDue(snap observe.Snapshot, node observe.Node, now time.Time) bool {
 	status := node.GarageNode.Status
 	process, responds := snap.Processes.Verified(node).Get()
 	if !responds || node.IsSuspended() || !render.OperatorSnapshots(snap.Cluster, node.GarageNode) {
 		return false
 	}
 
-	if process.Uptime < minUptime || mayNeedOlderSnapshots(snap, node, postponed) || snap.LacksSnapshotRoom(node, status) {
+	if process.Uptime < minUptime || mayNeedOlderSnapshots(snap, node) || snap.LacksSnapshotRoom(node, status) {
 		return false
 	}
 
@@ -115,10 +111,9 @@ func isSnapshotDue(snap observe.Snapshot, node observe.Node, postponed []string,
 }
 
 // mayNeedOlderSnapshots reports whether the existing snapshots may be better than a new one. Garage keeps only two.
-func mayNeedOlderSnapshots(snap observe.Snapshot, node observe.Node, postponed []string) bool {
+func mayNeedOlderSnapshots(snap observe.Snapshot, node observe.Node) bool {
 	replication := node.GarageNode.Status.Replication
 	databaseSuspect := replication.Database == v1beta1.DatabaseIncomplete || replication.UnknownBlock != ""
-	unchecked := len(node.SamplePods) > 0 || len(replication.UncheckedOutages) > 0
-	beingChecked := unchecked && !slices.Contains(postponed, node.Name())
+	beingChecked := len(node.SamplePods) > 0 || len(replication.UncheckedOutages) > 0
 	return databaseSuspect || beingChecked || node.Repairing() || snap.Cluster.Status.FactorMigration.Running()
 }

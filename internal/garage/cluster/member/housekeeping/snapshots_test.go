@@ -18,7 +18,6 @@ func TestSnapshotsWaitForRoomAndKeepBetterOnes(t *testing.T) {
 	for _, c := range []struct {
 		cluster, node  string
 		later          time.Duration
-		postponed      []string
 		sampling, want bool
 	}{
 		{want: true},
@@ -32,8 +31,6 @@ func TestSnapshotsWaitForRoomAndKeepBetterOnes(t *testing.T) {
 		{node: "status: {replication: {database: Unconfirmed}}", sampling: true},
 		{node: "status: {replication: {database: Unconfirmed}}", want: true}, // its peers will refill it
 		{node: "status: {replication: {database: Unconfirmed, uncheckedOutages: [1-2]}}"},
-		{node: "status: {replication: {uncheckedOutages: [1-2]}}", postponed: []string{""}, want: true},
-		{node: "status: {replication: {uncheckedOutages: [1-2]}}", postponed: []string{"another"}},
 		{node: "status: {repair: {step: CatchingUp}}"},
 		{node: "spec: {gateway: true}"},
 		{cluster: `status: {factorMigration: {startedAt: "2026-01-01T00:00:00Z"}}`},
@@ -57,7 +54,7 @@ func TestSnapshotsWaitForRoomAndKeepBetterOnes(t *testing.T) {
 		if c.sampling {
 			node.SamplePods = []corev1.Pod{{}}
 		}
-		if isSnapshotDue(snap, node, c.postponed, now) != c.want {
+		if isSnapshotDue(snap, node, now) != c.want {
 			t.Errorf("%+v: got the opposite", c)
 		}
 	}

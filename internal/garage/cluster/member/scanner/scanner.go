@@ -2,7 +2,8 @@
 // that it adds to the node's running Pod as an ephemeral container.
 //
 // The second Pod comes first, because a Pod with an ephemeral container cannot be restored from a backup as it is. If
-// that Pod is refused the volumes, the node's Pod gets the sidecar, which then runs all of its scans.
+// that Pod is refused the volumes while an operation waits, the node's Pod gets the sidecar, which then runs all of
+// its scans.
 //
 // # Crash safety
 //
@@ -111,7 +112,7 @@ func CheckRetry(
 func Start(
 	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, node observe.Node, scan render.Scan,
 ) error {
-	if UsesSidecar(cluster, node) || FallsBack(ctx, env, cluster, node, scan) {
+	if UsesSidecar(cluster, node) || secondMountOf(ctx, env, cluster, node, scan) == mountRefused {
 		return startInSidecar(ctx, env, node, scan)
 	}
 	if failed := podOf(node, scan); failed != nil {

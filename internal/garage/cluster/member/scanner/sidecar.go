@@ -50,14 +50,7 @@ func Warnings(snap observe.Snapshot) []string {
 		return nil
 	}
 	return []string{"The Pod of " + msgfmt.Names(names) + " has the scanner sidecar, so Velero restores its files only " +
-		"with a resource modifier. A new Pod starts without it. To dismiss this, set spec.storage.diskScan to Sidecar"}
-}
-
-// FallsBack reports whether the scan's Pod was refused the volumes, so that Start would add the sidecar.
-func FallsBack(
-	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, node observe.Node, scan render.Scan,
-) bool {
-	return secondMountOf(ctx, env, cluster, node, scan) == mountRefused
+		"with a resource modifier. To dismiss this, set spec.storage.diskScan to Sidecar"}
 }
 
 // A secondMount is what a scan's Pod shows about the need for the sidecar.
@@ -77,7 +70,7 @@ func secondMountOf(
 ) secondMount {
 	pod := podOf(node, scan)
 	hasChoice := cluster.Spec.Storage.DiskScan == "" && !node.GarageNode.InPool() && !UsesSidecar(cluster, node)
-	if pod == nil || node.Pod == nil || !hasChoice {
+	if pod == nil || node.Pod == nil || !hasChoice || scan.Routine {
 		return mountUnremarkable
 	}
 

@@ -89,9 +89,11 @@ func TestScanFallsBackOnlyIfItsPodIsRefusedTheVolumes(t *testing.T) {
 		mode        v1beta2.DiskScanMode
 		age         time.Duration
 		event, exit string
+		routine     bool
 		want        diskscan.Phase
 	}{
 		"refused mount":      {age: time.Hour, event: "FailedMount", want: diskscan.NotStarted},
+		"routine scan":       {routine: true, age: time.Hour, event: "FailedMount", want: diskscan.Pending},
 		"brief failure":      {age: time.Second, event: "FailedMount", want: diskscan.Pending},
 		"slow image":         {age: time.Hour, event: "Pulling", want: diskscan.Pending},
 		"no network":         {age: time.Hour, event: "FailedCreatePodSandBox", want: diskscan.Pending},
@@ -118,7 +120,7 @@ func TestScanFallsBackOnlyIfItsPodIsRefusedTheVolumes(t *testing.T) {
 		cluster.Spec.Storage.DiskScan = c.mode
 		node := observe.Node{GarageNode: &v1beta1.GarageNode{}, Pod: &corev1.Pod{}, ScanPods: []corev1.Pod{pod}}
 
-		got := State(t.Context(), step.Env{Live: live}, cluster, node, render.Scan{Pod: &pod})
+		got := State(t.Context(), step.Env{Live: live}, cluster, node, render.Scan{Pod: &pod, Routine: c.routine})
 
 		if got.Phase != c.want {
 			t.Errorf("%s: got.Phase = %q, want %q", name, got.Phase, c.want)

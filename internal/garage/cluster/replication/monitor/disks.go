@@ -45,19 +45,12 @@ type sample struct {
 	pendingSince time.Time
 	// inSidecar is where the current scan runs.
 	inSidecar bool
-	// postponed is true while the scan would need the sidecar, and can wait.
-	postponed bool
 }
 
 func (n *member) isBeingChecked() bool {
 	unchecked := n.Database == v1beta1.DatabaseUnconfirmed || n.sample.pending
 	checkFailed := n.inDoubt() && n.sample.failure != nil
-	return unchecked && !n.sample.unreferenced && !checkFailed && !n.isPostponed()
-}
-
-// needsAcceptance reports whether the database is in doubt, and no running or postponed check can end that.
-func (n *member) needsAcceptance() bool {
-	return n.inDoubt() && !n.isBeingChecked() && !n.isPostponed()
+	return unchecked && !n.sample.unreferenced && !checkFailed
 }
 
 func (n *member) lacksRows() bool {
@@ -72,15 +65,11 @@ func (n *member) failedCheck() bool {
 // refill it. A comparison that has begun continues even if enough peers become trusted meanwhile. Those peers have
 // only shown that their databases match their own block files, and may still lack the rows for this node's files.
 func (n *member) needsSample(snap observe.Snapshot, canRefill bool, now time.Time) bool {
-	begun := n.sample.pending || n.UnknownBlock != "" || len(n.UncheckedOutages) > 0 || len(n.node.SamplePods) > 0
-	return n.inDoubt() && (!canRefill || n.isAlone(snap, now) || begun)
-}
-
-// isAlone reports whether the member has too few peers to check its keys. A new Pod then serves only if trusted.
-func (n *member) isAlone(snap observe.Snapshot, now time.Time) bool {
 	process, responds := snap.Processes.Verified(n.node).Get()
 	hasWaited := !process.Started.IsZero() && now.Sub(process.Started) > peerPatience
-	return responds && !process.CanListKeys() && hasWaited
+	alone := responds && !process.CanListKeys() && hasWaited
+	begun := n.sample.pending || n.UnknownBlock != "" || len(n.UncheckedOutages) > 0 || len(n.node.SamplePods) > 0
+	return n.inDoubt() && (!canRefill || alone || begun)
 }
 
 // sampleDisks compares the block files with each database that is in doubt, unless intact peers will refill it.
@@ -94,7 +83,7 @@ func (m *Memory) sampleDisks(ctx context.Context, env step.Env, snap observe.Sna
 		var running *corev1.Pod
 		n.sample.pending = n.needsSample(snap, canRefill, time.Now())
 		if n.sample.pending && n.node.Pod != nil {
-			running = n.takeSample(ctx, env, snap, m.mayPostpone(snap, n, time.Now()))
+			running = n.takeSample(ctx, env, snap)
 			n.compare(func(hash string) (bool, error) { return m.isReferenced(ctx, env, n, hash) })
 		}
 
@@ -114,7 +103,7 @@ func (n *member) recordOutage(outage string) {
 
 // takeSample starts the scan that lists block files, or records its result. It returns the Pod of an unfinished
 // scan, which must not be deleted, or nil.
-func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snapshot, mayPostpone bool) *corev1.Pod {
+func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snapshot) *corev1.Pod {
 	s := &n.sample
 	inSidecar := scanner.UsesSidecar(snap.Cluster, n.node)
 	if !s.taken && s.inSidecar != inSidecar { // the earlier failures say nothing about the other place
@@ -129,19 +118,17 @@ func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snap
 	n.recordOutage(outage)
 	user := snap.Rendered[n.node.Name()].PodMetadata
 	scan := render.BlockSample(n.node.GarageNode, n.node.Pod, user, env.OperatorImage, n.UncheckedOutages[0])
-	state := scanner.State(ctx, env, snap.Cluster, n.node, scan)
-	s.postponed = mayPostpone && (s.postponed || scanner.FallsBack(ctx, env, snap.Cluster, n.node, scan))
-	if s.postponed {
-		*s = sample{pending: true, postponed: true}
-		return nil
-	}
-
+	scan.Routine = !isOperationWaiting(snap)
 	var keep *corev1.Pod
 	if !inSidecar {
 		keep = scan.Pod
 	}
 
-	state = s.noticeVanished(state)
+	state := scanner.State(ctx, env, snap.Cluster, n.node, scan)
+	if state.Phase == diskscan.NotStarted && s.hasRun {
+		state = diskscan.State{Phase: diskscan.Failed, Problem: scanner.Vanished}
+	}
+
 	if state.Phase != diskscan.Pending {
 		s.stopped = wait.Wait{}
 	}
@@ -168,12 +155,16 @@ func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snap
 	return keep
 }
 
-// noticeVanished turns the state of a scan that was running, and is no longer known, into a failure.
-func (s *sample) noticeVanished(state diskscan.State) diskscan.State {
-	if state.Phase == diskscan.NotStarted && s.hasRun {
-		return diskscan.State{Phase: diskscan.Failed, Problem: scanner.Vanished}
-	}
-	return state
+// isOperationWaiting reports whether a drain, recovery or migration is requested. Those need confirmed databases.
+func isOperationWaiting(snap observe.Snapshot) bool {
+	cluster := snap.Cluster
+	leaves := cluster.IsRetiring() || slices.ContainsFunc(snap.Nodes, func(node observe.Node) bool {
+		isRequested := node.DrainRequested() || node.CycleRequested() || observe.IsSurplus(cluster, node.GarageNode)
+		return isRequested && node.GarageNode.Status.DrainProof.NodeID == ""
+	})
+	migrates := cluster.Status.FactorMigration.Running() || render.Factor(cluster) != render.DesiredFactor(cluster)
+	isRestoring := snap.PendingLostNode() != "" || slices.ContainsFunc(snap.Nodes, observe.Node.Recovering)
+	return leaves || migrates || isRestoring
 }
 
 // record updates the sample from the state of a scan that has been requested.

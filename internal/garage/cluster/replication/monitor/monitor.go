@@ -225,8 +225,7 @@ func (m *Memory) canCheckMeanwhile(snap observe.Snapshot) bool {
 	return m.unhealthy == "" && m.count(isUnready) == 0 && !isRestarting && !isSuspended(snap)
 }
 
-// checkCanVerify returns what the catch-up and the verification must wait for. Only the latter, in verifyNodes, also
-// waits for a postponed sample.
+// checkCanVerify returns what the verification must wait for.
 func (m *Memory) checkCanVerify(snap observe.Snapshot) wait.Wait {
 	status := snap.Cluster.Status
 	waiting := verify.GateRepairs.Closed
@@ -239,7 +238,7 @@ func (m *Memory) checkCanVerify(snap observe.Snapshot) wait.Wait {
 		return waiting(m.unhealthy)
 	case len(behind) > 0:
 		return waiting(msgfmt.Because(msgfmt.Names(behind)+" may lack metadata", m.missed)).Until(m.syncTimer)
-	case m.count((*member).needsAcceptance) > 0 && len(checking) == 0:
+	case m.count((*member).inDoubt) > 0 && len(checking) == 0:
 		return m.awaitAcceptance(snap.Cluster)
 	case busy != "":
 		return waiting("the recovery, restart or drain of " + busy + " must finish first")

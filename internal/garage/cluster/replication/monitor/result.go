@@ -147,11 +147,6 @@ func (m *Memory) condition(pending wait.Wait) metav1.Condition {
 		return Unobserved("no node that the operator runs has a storage role")
 	case len(silent) > 0:
 		return Unobserved("no response from " + msgfmt.Names(silent))
-	case !pending.Blocks() && len(m.Postponed()) > 0:
-		return condition(metav1.ConditionTrue, v1beta2.ReasonReplicasVerified,
-			"Every storage node has synced its metadata and fetched the blocks that it missed. The check of "+
-				msgfmt.Names(m.Postponed())+" for a rollback is postponed to the next verification, because a second Pod "+
-				"cannot mount the volumes.")
 	case !pending.Blocks():
 		return condition(metav1.ConditionTrue, v1beta2.ReasonReplicasVerified,
 			"Every storage node has synced its metadata and fetched the blocks that it missed. "+

@@ -41,8 +41,6 @@ type member struct {
 	tombstones []uint64
 	// counted is true once the current process has reported its block references.
 	counted bool
-	// mustSample is true if the database has shrunk in a restart, or a verification has become due, during this doubt.
-	mustSample bool
 	// neededSince is when this leader saw the latest reason for NeedsBlockRepair, or zero.
 	neededSince time.Time
 	// crashedRuns counts the crashes and evictions during verifications since the last conclusive one.
@@ -206,7 +204,6 @@ func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Pr
 	migrating := cluster.Status.FactorMigration.Running()
 	purging := migrating && cluster.Status.FactorMigration.Phase != v1beta2.FactorConverging
 	if n.Process != process.Incarnation() {
-		n.mustSample = n.mustSample && n.inDoubt()
 		if n.inDoubt() || !purging {
 			n.Database = v1beta1.DatabaseUnconfirmed
 		}
@@ -295,9 +292,6 @@ func (m *Memory) estimateTombstones(snap observe.Snapshot) (estimate tombstoneEs
 func (n *member) trackReferences(size observe.Size, tombstones tombstoneEstimate) {
 	if n.inDoubt() && !n.counted && int64(size.BlockReferences) < n.MinBlockReferences {
 		n.Database = v1beta1.DatabaseIncomplete
-	}
-	if !n.counted && int64(size.BlockReferences) < n.lastCount {
-		n.mustSample = true
 	}
 
 	n.counted = true

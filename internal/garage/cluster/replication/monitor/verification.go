@@ -52,11 +52,6 @@ func (m *Memory) verifyNodes(ctx context.Context, env step.Env, snap observe.Sna
 	if verdict := m.checkRun(snap.Cluster); verdict.Result != "" {
 		m.finishRun(env, snap, verdict, env.Clock.Now())
 	}
-
-	if _, due := verification.Next(m.verification, in); (due || m.run != nil) && len(m.Postponed()) > 0 {
-		m.requireSamples()
-		return true
-	}
 	if !obstacle.Blocks() && m.hasSyncedTables() {
 		m.startRun(in)
 	}
@@ -161,7 +156,7 @@ func (m *Memory) whyUnavailable(snap observe.Snapshot) string {
 		return "the cluster is not healthy"
 	case isSuspended(snap) || m.count((*member).isSuspendedBehind) > 0:
 		return "the cluster, or a node that must catch up, is suspended"
-	case m.count((*member).needsAcceptance) > 0:
+	case m.count(func(n *member) bool { return n.inDoubt() && !n.isBeingChecked() }) > 0:
 		return "a metadata database is in doubt (see condition FullyReplicated)"
 	case busyNode(snap) != "" || snap.Cluster.Status.FactorMigration.Running():
 		return "a recovery, rollout, drain or migration must finish first"
