@@ -35,16 +35,16 @@ func (f *fixture) addWriter(image, pvc string) {
 func TestNoMemberStartsOnAVolumeInUse(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		kind, member, peer, image string
-		start                     func(*fixture) string
+		kind, member, image string
+		start               func(*fixture) string
 	}{
 		"demo": {
-			kind: "NatsCluster", member: "demo-0", peer: "demo-1", image: "nats:2",
+			kind: "NatsCluster", member: "demo-0", image: "nats:2",
 			start: func(f *fixture) string { return f.startNATSController(3, "") },
 		},
 		"garage": {
-			kind: "GarageCluster", member: "garage-storage-0", peer: "garage-storage-1", image: garageImage,
-			start: func(f *fixture) string { return f.startGarageOperator(2, 1) },
+			kind: "GarageCluster", member: "garage-storage-0", image: garageImage,
+			start: func(f *fixture) string { return f.startGarageOperator(1, 1) },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -65,16 +65,13 @@ func TestNoMemberStartsOnAVolumeInUse(t *testing.T) {
 			f.await("status "+name, cli.ExitNo, "also used by Pod old")
 			f.expect("plan -f "+f.file(text), cli.ExitNo, "also used by Pod old")
 
-			expectOnlyPeerRecovers := func() {
-				f.Delete("StatefulSet", c.peer)
-				f.Eventually(func() error {
-					return f.Client.Get(t.Context(), f.Key(c.peer), &appsv1.StatefulSet{})
-				}).Should(gomega.Succeed())
-				f.Consistently(isDown, 2*time.Second).Should(gomega.BeTrue())
-			}
-			expectOnlyPeerRecovers()
-
 			if c.kind == "NatsCluster" {
+				t.Log("The other servers are still managed")
+				f.Delete("StatefulSet", "demo-1")
+				f.Eventually(func() error {
+					return f.Client.Get(t.Context(), f.Key("demo-1"), &appsv1.StatefulSet{})
+				}).Should(gomega.Succeed())
+
 				t.Log("A restart of the member is forced")
 				f.Patch(f.Object(c.kind, name), `{"metadata":{"annotations":{"`+v1beta1.AnnotationForceStep+`":"demo-0"}}}`)
 				f.Consistently(isDown, 5*time.Second).Should(gomega.BeTrue())
@@ -82,7 +79,7 @@ func TestNoMemberStartsOnAVolumeInUse(t *testing.T) {
 
 			t.Log("The member has no StatefulSet")
 			f.Delete("StatefulSet", c.member)
-			expectOnlyPeerRecovers()
+			f.Consistently(isDown, 2*time.Second).Should(gomega.BeTrue())
 
 			f.Delete("Pod", "old")
 			f.Eventually(isDown).Should(gomega.BeFalse())

@@ -38,8 +38,6 @@ type inputBuilder struct {
 	Volumes expansion.Result
 	// NameConflict blocks if the workload step has found an object with another owner.
 	NameConflict wait.Wait
-	// VolumesInUse has a wait for each stopped node whose volumes another server uses.
-	VolumesInUse []wait.Wait
 }
 
 // Layout returns the input of the layout decision.
@@ -95,7 +93,7 @@ func (b inputBuilder) Rollout(
 // restartState returns the part of the rollout's input that depends neither on the arbiter nor on earlier reconciles.
 func (b inputBuilder) restartState(ctx context.Context, snap observe.Snapshot) (rollout.Input, error) {
 	in, err := rollout.BuildInput(ctx, b.Env, snap, identity.Check(ctx, b.Env, snap))
-	return in.WithNameConflict(b.NameConflict).WithVolumesInUse(b.VolumesInUse), err
+	return in.WithNameConflict(b.NameConflict), err
 }
 
 // Drain returns the input of the drain decision. layoutPlan must be derived from the same snapshot.

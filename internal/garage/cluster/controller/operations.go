@@ -26,10 +26,7 @@ import (
 
 // inputs returns the builder of the operations' inputs. They call it again on live state before they act.
 func (r *reconciliation) inputs() inputBuilder {
-	return inputBuilder{
-		Env: r.env, Memory: &r.memory.observations, Volumes: r.volumes,
-		NameConflict: r.nameConflict, VolumesInUse: r.volumesInUse,
-	}
+	return inputBuilder{Env: r.env, Memory: &r.memory.observations, Volumes: r.volumes, NameConflict: r.nameConflict}
 }
 
 // planLayout decides the next layout change without applying it. The operations before changeLayout consult the plan.
@@ -181,8 +178,7 @@ func (r *reconciliation) catchUp(ctx context.Context, node string) (wait.Wait, o
 }
 
 func (r *reconciliation) migrateFactor(ctx context.Context) outcome.Outcome {
-	hasConflict := r.nameConflict.Blocks() || len(r.volumesInUse) > 0
-	if hasConflict && !r.snap.Cluster.Status.FactorMigration.Running() {
+	if r.nameConflict.Blocks() && !r.snap.Cluster.Status.FactorMigration.Running() {
 		return outcome.Continue() // a migration stops every healthy node
 	}
 

@@ -50,7 +50,6 @@ type reconciliation struct {
 	// The results of the steps, each with the step that sets it.
 	retained      workload.Retained     // readObjects
 	pools         *nodepool.State       // readPools
-	volumesInUse  []wait.Wait           // startScaledNodes
 	secrets       credentials.Plan      // ensureCredentials
 	desired       workload.Objects      // renderSpec
 	holders       []disksettings.Holder // readDiskRecords: the objects that carry a record
@@ -126,9 +125,7 @@ func (r *reconciliation) restoreLabels(ctx context.Context) outcome.Outcome {
 }
 
 func (r *reconciliation) startScaledNodes(ctx context.Context) outcome.Outcome {
-	out := workload.StartScaled(ctx, r.env, r.snap)
-	r.volumesInUse = out.Waits
-	return out
+	return workload.StartScaled(ctx, r.env, r.snap)
 }
 
 func (r *reconciliation) ensureCredentials(ctx context.Context) outcome.Outcome {

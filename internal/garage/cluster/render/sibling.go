@@ -94,8 +94,8 @@ func (p *Plan) defaultAffinity(node *v1beta1.GarageNode) *corev1.Affinity {
 }
 
 // defaultSpread prefers the zone with the fewest nodes of the same tier. It does not count the node that this one
-// replaces, whose zone is about to be vacant. A node that has started keeps its zone label, so that editing zoneFrom
-// restarts nothing.
+// replaces, whose zone is about to be vacant. A node that has started with this constraint keeps its label, so that
+// editing zoneFrom does not restart it.
 func (p *Plan) defaultSpread(node *v1beta1.GarageNode) corev1.TopologySpreadConstraint {
 	label := cmp.Or(node.Spec.ZoneFrom.NodeLabel, p.cluster.Spec.ZoneFrom.NodeLabel, corev1.LabelTopologyZone)
 	spread := podspec.PreferSeparateZones(inTier(SelectNodes(p.cluster.Name), tierOf(node)), label)

@@ -23,8 +23,7 @@ import (
 
 // StartScaled returns the nodes that were scaled by hand to one replica, and updates snap in place. They start
 // together, because each needs the others for a quorum. They keep their templates, so that neither an invalid spec nor
-// a pending change can keep them down. The outcome has a wait for each node that stays down because another server uses
-// its volumes. The rollout must not start those.
+// a pending change can keep them down.
 func StartScaled(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {
 	var errs []error
 	var waits []wait.Wait
@@ -52,7 +51,7 @@ func StartScaled(ctx context.Context, env step.Env, snap observe.Snapshot) outco
 	if err := errors.Join(errs...); err != nil {
 		return step.Fail(snap.Cluster, err)
 	}
-	return outcome.Continue().With(waits...)
+	return step.Block(waits...) // the rollout would start the node
 }
 
 // mayStart reports whether the node would start on its own volumes, and no operation needs it to stay down. Package

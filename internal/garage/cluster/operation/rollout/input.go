@@ -47,20 +47,6 @@ func (in Input) WithNameConflict(conflict wait.Wait) Input {
 	return in
 }
 
-// WithVolumesInUse returns the input with Node.Unschedulable set for the stopped nodes that the waits name. Writing
-// their workloads would start them.
-func (in Input) WithVolumesInUse(waits []wait.Wait) Input {
-	in.Nodes = slices.Clone(in.Nodes)
-	for i, node := range in.Nodes {
-		for _, w := range waits {
-			if slices.Contains(w.Members, node.Name) {
-				in.Nodes[i].Unschedulable = w
-			}
-		}
-	}
-	return in
-}
-
 // Revision identifies a Pod template by the hashes of its Garage configuration and its Pod spec.
 type Revision struct{ Config, PodSpec string }
 
@@ -116,7 +102,7 @@ type Node struct {
 	// LimitProblem explains why a limit in the desired configuration does not fit the node. It is empty if all fit.
 	LimitProblem wait.Wait
 	// Unschedulable blocks the node's next template, because a running node could not return to its volumes with it.
-	// That is this node, or another member of its pool. It also blocks while another server uses the node's volumes.
+	// That is this node, or another member of its pool.
 	Unschedulable wait.Wait
 	// NameConflict blocks the restart of a healthy node while an object such as a Service has another owner.
 	NameConflict wait.Wait
