@@ -20,6 +20,7 @@ func TestOnlyObjectsWithoutDataAreDiscarded(t *testing.T) {
 	otherClass := func(s *observe.Server) { s.StatefulSet = set("d2") }
 	deleted := func(s *observe.Server) { s.StatefulSet = nil }
 	refused := func(s *observe.Server) { s.Cause = "exceeded quota" }
+	stopped := func(s *observe.Server) { s.StatefulSet.Spec.Replicas = new(int32(0)) }
 
 	inPhase := func(phase corev1.PersistentVolumeClaimPhase) func(*observe.Server) {
 		return func(s *observe.Server) {
@@ -38,6 +39,7 @@ func TestOnlyObjectsWithoutDataAreDiscarded(t *testing.T) {
 		"waiting for its volume":     {server: server(0, unbound), neverReady: true, want: ""},
 		"other class, unbound":       {server: server(0, otherClass, unbound), neverReady: false, want: statefulSet},
 		"other class, PVC refused":   {server: server(0, otherClass, refused), neverReady: false, want: statefulSet},
+		"other class, being copied":  {server: server(0, otherClass, unbound, stopped), neverReady: false, want: ""},
 		"other class, bound":         {server: server(0, otherClass, bound, refused), neverReady: false, want: ""},
 		"other class, never ready":   {server: server(0, otherClass, bound), neverReady: true, want: statefulSet},
 		"leftover unbound PVC":       {server: server(0, deleted, unbound), neverReady: false, want: pvc},

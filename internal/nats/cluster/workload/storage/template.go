@@ -141,5 +141,8 @@ func withDefaults(spec corev1.PersistentVolumeClaimSpec) corev1.PersistentVolume
 
 // LacksVolume reports whether the server's PVC is unbound or cannot be created.
 func LacksVolume(server observe.Server) bool {
+	if server.ScaledToZero() { // the user may be about to fill the PVC, and a new StatefulSet would start on it
+		return false
+	}
 	return server.PVCUnbound() || (server.PVC == nil && server.PodRefused())
 }
