@@ -14,7 +14,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
-	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
@@ -56,9 +55,8 @@ func TestCopiedDiskIsVerifiedAndAnEmptyOneIsLost(t *testing.T) {
 	l.delete(env.Get(l, "demo", &corev1.Service{}))
 	l.Eventually(func() error { return l.Client.Get(t.Context(), l.Key("demo"), &corev1.Service{}) }).
 		Should(gomega.Succeed(), "the rest of the cluster is reconciled")
-	l.until("demo", "waiting", func(c *v1beta1.NatsCluster) bool {
-		return wait.Reason(wait.Of(c.Status.Waits, wait.Reconcile)) == "WaitingForPVCs"
-	})
+	l.until("demo", "resumed", func(c *v1beta1.NatsCluster) bool { return c.Status.ObservedGeneration == c.Generation })
+	l.remedy("PVCsProvided", "kubectl annotate pvc")
 	l.Expect(env.Get(l, holder, &appsv1.StatefulSet{}).Spec.Replicas).To(gomega.HaveValue(gomega.BeZero()))
 
 	t.Log("The controller sees the new Pod before it has started on the copy")
