@@ -116,7 +116,11 @@ func expectAccepted(t *testing.T, c chart) {
 
 	for name, values := range c.variants(namespace, other) {
 		t.Run(name, func(t *testing.T) {
-			found := c.rendered(t, namespace, values)
+			variant := c
+			if name != "two namespaces" { // which has the CRDs of the defaults
+				variant = c.withCRDs()
+			}
+			found := variant.rendered(t, namespace, values)
 			for _, object := range found {
 				typed(t, object)
 			}
@@ -336,6 +340,7 @@ func TestCRDsAreKeptOnUninstall(t *testing.T) { forEachChart(t, expectCRDsKept) 
 
 func expectCRDsKept(t *testing.T, c chart) {
 	t.Helper()
+	c = c.withCRDs()
 	var included []string
 	for _, object := range c.rendered(t, "default", map[string]any{}) {
 		if object.GetKind() != "CustomResourceDefinition" {

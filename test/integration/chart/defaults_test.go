@@ -122,7 +122,7 @@ func TestCommonLabelsNamesAndSpreadConstraints(t *testing.T) {
 				c.valuesKey:        map[string]any{"topologySpreadConstraints": []any{spread}},
 			})
 
-			found := c.rendered(t, "default", values)
+			found := c.withCRDs().rendered(t, "default", values)
 
 			for _, object := range found {
 				kind := object.GetKind()

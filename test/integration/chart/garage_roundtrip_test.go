@@ -34,7 +34,7 @@ func clusterCRDOf(t *testing.T, found objects) *apiextensionsv1.CustomResourceDe
 func TestGarageConversionIsLossless(t *testing.T) {
 	g := gomega.NewWithT(t)
 	schemas := map[string]*schema.Structural{}
-	for _, version := range clusterCRDOf(t, garageChart().rendered(t, "default", nil)).Spec.Versions {
+	for _, version := range clusterCRDOf(t, garageChart().withCRDs().rendered(t, "default", nil)).Spec.Versions {
 		var props apiextensions.JSONSchemaProps
 		err := apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(
 			version.Schema.OpenAPIV3Schema, &props, nil)
@@ -115,7 +115,7 @@ func TestGarageChartRemovesOnlyDescriptionsFromV1beta2(t *testing.T) {
 	g := gomega.NewWithT(t)
 	description := regexp.MustCompile(`"description":"(\\.|[^"\\])*",?`)
 	withoutDescriptions := func(values map[string]any) string {
-		crd := clusterCRDOf(t, garageChart().rendered(t, "default", values))
+		crd := clusterCRDOf(t, garageChart().withCRDs().rendered(t, "default", values))
 		version, err := json.Marshal(crd.Spec.Versions[0])
 		g.Expect(err).NotTo(gomega.HaveOccurred())
 		return description.ReplaceAllString(string(version), "")
@@ -127,7 +127,7 @@ func TestGarageChartRemovesOnlyDescriptionsFromV1beta2(t *testing.T) {
 
 func TestGarageChartWithV1beta1(t *testing.T) {
 	g := gomega.NewWithT(t)
-	found := garageChart().rendered(t, "default", nil)
+	found := garageChart().withCRDs().rendered(t, "default", nil)
 	crd, err := json.Marshal(clusterCRDOf(t, found))
 	g.Expect(err).NotTo(gomega.HaveOccurred())
 	t.Logf("the CRD has %d bytes", len(crd))
@@ -141,7 +141,8 @@ func TestGarageChartWithV1beta1(t *testing.T) {
 		}
 	}
 
-	issued := garageChart().rendered(t, "default", within("webhook", "certManager", map[string]any{"enabled": true}))
+	certManager := within("webhook", "certManager", map[string]any{"enabled": true})
+	issued := garageChart().withCRDs().rendered(t, "default", certManager)
 	g.Expect(clusterCRDOf(t, issued).Annotations).
 		To(gomega.HaveKeyWithValue("cert-manager.io/inject-ca-from", "default/holdfast-garage-webhook"))
 }

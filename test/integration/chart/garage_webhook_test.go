@@ -114,7 +114,8 @@ func TestGarageWebhookServesAnIssuedCertificate(t *testing.T) {
 	values["watchNamespaces"] = []any{namespace}
 
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}}
-	found := slices.DeleteFunc(garageChart().rendered(t, namespace, values), func(object *unstructured.Unstructured) bool {
+	rendered := garageChart().withCRDs().rendered(t, namespace, values)
+	found := slices.DeleteFunc(rendered, func(object *unstructured.Unstructured) bool {
 		if object.GetKind() == "Certificate" {
 			secret.Name, _, _ = unstructured.NestedString(object.Object, "spec", "secretName")
 		}

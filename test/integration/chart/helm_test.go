@@ -23,6 +23,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
 func TestMain(m *testing.M) { env.Main(m) }
@@ -39,6 +40,8 @@ type chart struct {
 	rules string
 	// groups are the API groups of the chart's CRDs.
 	groups []string
+	// rendersCRDs is set by withCRDs.
+	rendersCRDs bool
 	// invalidValues are chart-specific values that the schema must reject.
 	invalidValues map[string]invalidValue
 	// customValues override the chart-specific defaults.
@@ -61,6 +64,26 @@ type invalidValue struct {
 func charts() []chart { return []chart{natsChart(), jetStreamChart(), natsAuthChart(), garageChart()} }
 
 func (c chart) folder() string { return filepath.Join("..", "..", "..", "charts", c.name) }
+
+// withCRDs returns a chart that also renders its CRDs. They take far longer than all other objects together.
+func (c chart) withCRDs() chart {
+	c.rendersCRDs = true
+	return c
+}
+
+// source returns the directory to render. To omit the CRDs, it removes their template from a copy, because the value
+// crds.install also changes other objects.
+func (c chart) source(tb testing.TB) string {
+	tb.Helper()
+	if c.rendersCRDs {
+		return c.folder()
+	}
+
+	dir := tb.TempDir()
+	must.Succeed(tb, os.CopyFS(dir, os.DirFS(c.folder())))
+	must.Succeed(tb, os.RemoveAll(filepath.Join(dir, "templates", "crds.yaml")))
+	return dir
+}
 
 // forEachChart runs test as a subtest for each chart.
 func forEachChart(t *testing.T, test func(*testing.T, chart)) {
@@ -88,7 +111,7 @@ func (c chart) template(tb testing.TB, namespace, name string, values map[string
 		tb.Fatal(err)
 	}
 	var out, output bytes.Buffer
-	cmd := exec.CommandContext(tb.Context(), helm, "template", name, c.folder(), "--namespace", namespace,
+	cmd := exec.CommandContext(tb.Context(), helm, "template", name, c.source(tb), "--namespace", namespace,
 		"--kube-version", "1.33.0", "--values", "-")
 	cmd.Args = append(cmd.Args, flags...)
 	cmd.Stdin = bytes.NewReader(content)
@@ -166,11 +189,14 @@ func typed(tb testing.TB, object *unstructured.Unstructured) client.Object {
 	return decoded.(client.Object)
 }
 
-// all returns the objects of type T.
+// all returns the objects of type T. It ignores CRDs, which are slow to decode.
 func all[T client.Object](tb testing.TB, from objects) []T {
 	tb.Helper()
 	var found []T
 	for _, object := range from {
+		if object.GetKind() == "CustomResourceDefinition" {
+			continue
+		}
 		if of, ok := typed(tb, object).(T); ok {
 			found = append(found, of)
 		}

@@ -56,7 +56,7 @@ type installation struct {
 // install applies the chart and builds its program.
 func install(tb testing.TB, c chart, namespace string, values map[string]any) *installation {
 	tb.Helper()
-	return installObjects(tb, c, namespace, c.rendered(tb, namespace, values))
+	return installObjects(tb, c, namespace, c.withCRDs().rendered(tb, namespace, values))
 }
 
 func newInstallation(tb testing.TB, c chart, namespace string) *installation {
