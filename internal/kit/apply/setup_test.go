@@ -24,7 +24,7 @@ const (
 	digest     = "test.holdfast.dev/digest"
 )
 
-func TestMain(m *testing.M) { env.Main(m) }
+func TestMain(m *testing.M) { env.MainWithoutCRDs(m) }
 
 // fixture has a namespace, an owner object and an Applier whose requests are counted and can be intercepted.
 type fixture struct {

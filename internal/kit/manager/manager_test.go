@@ -37,7 +37,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-func TestMain(m *testing.M) { env.Main(m) }
+func TestMain(m *testing.M) { env.MainWithoutCRDs(m) }
 
 // waitTimeout is generous, to allow for busy hosts.
 const waitTimeout = time.Minute

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
-func TestMain(m *testing.M) { env.Main(m) }
+func TestMain(m *testing.M) { env.MainWithoutCRDs(m) }
 
 func TestOverriddenLabelIsSentOnceAndEditsAreRepaired(t *testing.T) {
 	f := env.NewFixture(t, time.Minute)

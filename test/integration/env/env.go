@@ -73,6 +73,7 @@ var (
 	shared     *Env
 	errShared  error
 	stoppable  bool // set by Main, which stops the API server
+	omitCRDs   bool // set by MainWithoutCRDs
 	wrapperDir string
 )
 
@@ -82,6 +83,12 @@ func Parallel(m *testing.M, tests int) {
 	if err := flag.Set("test.parallel", strconv.Itoa(tests)); err != nil {
 		panic(err)
 	}
+	Main(m)
+}
+
+// MainWithoutCRDs is like Main for tests that use only built-in kinds. The API server starts in half the time.
+func MainWithoutCRDs(m *testing.M) {
+	omitCRDs = true
 	Main(m)
 }
 
@@ -155,7 +162,7 @@ func start(wrappers string) (*Env, error) {
 		ControlPlaneStopTimeout:  2 * time.Minute,
 	}}
 
-	if os.Getenv(CompatVariable) != "" {
+	if omitCRDs || os.Getenv(CompatVariable) != "" {
 		e.plane.CRDDirectoryPaths = nil
 	}
 	e.plane.ControlPlane.Etcd = &envtest.Etcd{}

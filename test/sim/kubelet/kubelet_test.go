@@ -28,7 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-func TestMain(m *testing.M) { env.Main(m) }
+func TestMain(m *testing.M) { env.MainWithoutCRDs(m) }
 
 // wait is the timeout for each condition, sized for a busy host.
 const wait = 60 * time.Second
