@@ -162,19 +162,35 @@ func TestModulesShareDependencyVersions(t *testing.T) {
 	}
 }
 
-// words matches local paths, tracker references and notes about unfinished work.
-var words = regexp.MustCompile(`(?i)/(root|work|home/[a-z]+)/|\b(issue|ticket|task) #?[0-9]|\b(this|the last|a ` +
-	`previous|an earlier) session\b|\bfor now\b|\b(TODO|FIXME|XXX)\b`)
+// workNotes match local paths, tracker references and notes about unfinished work, in lower case. Each starts with a
+// literal, which is far faster to search for than the pattern.
+var workNotes = []string{
+	`/root/`, `/work/`, `/home/[a-z]+/`,
+	`\bissue #?[0-9]`, `\bticket #?[0-9]`, `\btask #?[0-9]`,
+	`\bthis session\b`, `\bthe last session\b`, `\ba previous session\b`, `\ban earlier session\b`,
+	`\bfor now\b`, `\btodo\b`, `\bfixme\b`, `\bxxx\b`,
+}
 
 func TestNoLocalPathsOrWorkNotes(t *testing.T) {
 	const here = "test/repocheck/repocheck_test.go" // has the words themselves
+	patterns := map[*regexp.Regexp]string{}
+	for _, note := range workNotes {
+		literal, _ := regexp.MustCompile(strings.TrimPrefix(note, `\b`)).LiteralPrefix()
+		patterns[regexp.MustCompile(note)] = literal
+	}
+
 	for _, name := range files(t) {
 		if name == here || name == "LICENSE" || path.Ext(name) == ".sum" || strings.Contains(name, "/testdata/") {
 			continue
 		}
-		text := read(t, name)
-		for _, at := range words.FindAllStringIndex(text, -1) {
-			t.Errorf("%s:%d: %q", name, 1+strings.Count(text[:at[0]], "\n"), text[at[0]:at[1]])
+		text := strings.ToLower(read(t, name))
+		for pattern, literal := range patterns {
+			if !strings.Contains(text, literal) {
+				continue
+			}
+			for _, at := range pattern.FindAllStringIndex(text, -1) {
+				t.Errorf("%s:%d: %q", name, 1+strings.Count(text[:at[0]], "\n"), text[at[0]:at[1]])
+			}
 		}
 	}
 }
