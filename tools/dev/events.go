@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 )
@@ -90,12 +89,6 @@ func (t *tally) recordMessages(id testID, output string) {
 	for _, message := range messages {
 		t.messages[id] = append(t.messages[id], message[:min(len(message), maxMessageBytes)])
 	}
-}
-
-// subtract removes the passed and full-only tests that other has counted already.
-func (t *tally) subtract(other tally) {
-	t.passed = slices.DeleteFunc(t.passed, func(id testID) bool { return slices.Contains(other.passed, id) })
-	t.fullOnly = slices.DeleteFunc(t.fullOnly, func(id testID) bool { return slices.Contains(other.fullOnly, id) })
 }
 
 func (t *tally) add(other tally) {

@@ -23,6 +23,8 @@ import (
 
 // testOptions select the tests of one run.
 type testOptions struct {
+	// tiers are the tiers to run, in order.
+	tiers []tier
 	// full enables the slow tests.
 	full bool
 	// compileGarage selects the test build of the newest Garage even if a prebuilt one is available.
@@ -108,18 +110,19 @@ func testCommand(ctx context.Context, r *repo, args []string) error {
 	if err := parse(set, args); err != nil {
 		return err
 	}
-	selected, err := parseTiers(*names)
+	var err error
+	o.tiers, err = parseTiers(*names)
 	if err != nil {
 		return err
 	}
-	if err := r.checkPrerequisites(ctx, selected, o); err != nil {
+	if err := r.checkPrerequisites(ctx, o); err != nil {
 		return err
 	}
 
-	steps := progress.New(r.out, *started, 1, 1+len(selected)) // the first step has compiled this program
+	steps := progress.New(r.out, *started, 1, 1+len(o.tiers)) // the first step has compiled this program
 	defer steps.Pause()
 	log := r.path("out", "test", "tools.log")
-	return r.withLog(ctx, log, func() error { return r.runTiers(ctx, selected, o, steps) })
+	return r.withLog(ctx, log, func() error { return r.runTiers(ctx, o, steps) })
 }
 
 // bindGarage defines the flag behind the Makefile's GARAGE.
@@ -133,20 +136,20 @@ func (o *testOptions) bindGarage(set *flag.FlagSet) {
 	})
 }
 
-func (r *repo) runTiers(ctx context.Context, selected []tier, o testOptions, steps *progress.Reporter) error {
+func (r *repo) runTiers(ctx context.Context, o testOptions, steps *progress.Reporter) error {
 	// The servers are prepared beside the unit tests, because parts of either use only one core.
 	ctx, cancel := context.WithCancel(ctx)
 	var preparing sync.WaitGroup
 	defer preparing.Wait()
 	defer cancel()
 	programs := sync.OnceValues(func() ([]string, error) { return r.integrationEnv(ctx, r.selectServers(o)) })
-	if slices.ContainsFunc(selected, func(t tier) bool { return t.name == "integration" }) {
+	if slices.ContainsFunc(o.tiers, func(t tier) bool { return t.name == "integration" }) {
 		r.box.SuggestConda(r.out)
 		preparing.Go(func() { _, _ = programs() }) // runTier reports the error
 	}
 
 	var results []result
-	for _, t := range selected {
+	for _, t := range o.tiers {
 		steps.Step("compiling and running the " + t.name + " tests")
 		res, err := r.runTier(ctx, t, o, programs)
 		if err != nil {
@@ -160,10 +163,6 @@ func (r *repo) runTiers(ctx context.Context, selected []tier, o testOptions, ste
 				return err
 			}
 		}
-		// A package with tests in two tiers runs its unit tests again. Count them once.
-		for _, earlier := range results {
-			res.tally.subtract(earlier.tally)
-		}
 		results = append(results, res)
 	}
 
@@ -172,12 +171,12 @@ func (r *repo) runTiers(ctx context.Context, selected []tier, o testOptions, ste
 }
 
 // checkPrerequisites reports everything the run lacks before anything is compiled.
-func (r *repo) checkPrerequisites(ctx context.Context, selected []tier, o testOptions) error {
+func (r *repo) checkPrerequisites(ctx context.Context, o testOptions) error {
 	if err := checkSystem(o.system); err != nil {
 		return err
 	}
 	var problems []error
-	for _, t := range selected {
+	for _, t := range o.tiers {
 		switch {
 		case t.name == "integration":
 			problems = append(problems, r.checkIntegration(ctx, r.selectServers(o)))
@@ -210,8 +209,7 @@ func (r *repo) runTier(ctx context.Context, t tier, o testOptions, programs func
 	start := time.Now()
 
 	for _, module := range modules {
-		packages, err := r.testPackages(ctx, module, t, o.system)
-		packages = slices.DeleteFunc(packages, o.omits)
+		packages, err := r.selectPackages(ctx, module, t, o)
 		if err == nil && len(packages) > 0 {
 			// An e2e test may have to compile its tools first, hence the long timeout.
 			args := slices.Concat([]string{"-tags=" + t.tag, "-run=" + o.pattern, "-timeout=90m"}, flags, packages)

@@ -37,6 +37,34 @@ func TestPackagesAreSelectedByBuildTagAndSystem(t *testing.T) {
 	}
 }
 
+func TestPackageWithTwoTiersRunsOnce(t *testing.T) {
+	r := &repo{box: &toolbox.Box{Root: t.TempDir()}}
+	write(t, r.path("go.mod"), "module x\n")
+	write(t, r.path("plain/a_test.go"), "package a\n")
+	write(t, r.path("mixed/a_test.go"), "package a\n")
+	write(t, r.path("mixed/b_test.go"), "//go:build integration\n\npackage a\n")
+	unit := tier{}
+	integration := tier{tag: "integration"}
+
+	for name, c := range map[string]struct {
+		tier tier
+		run  []tier
+		want string
+	}{
+		"unit alone":          {tier: unit, run: []tier{unit}, want: "x/mixed x/plain"},
+		"unit of both":        {tier: unit, run: []tier{unit, integration}, want: "x/plain"},
+		"integration of both": {tier: integration, run: []tier{unit, integration}, want: "x/mixed"},
+	} {
+		got, err := r.selectPackages(t.Context(), ".", c.tier, testOptions{tiers: c.run})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%s: packages = %v, want %s", name, got, c.want)
+		}
+	}
+}
+
 func TestPackageSelectsDirectories(t *testing.T) {
 	all := []string{"internal/kit", "internal/kit/wait", "internal/kitchen", "tools/dev"}
 	for _, c := range []struct{ packages, want string }{

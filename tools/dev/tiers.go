@@ -101,6 +101,24 @@ func startOrder(importPath string) int {
 	return len(slowestPackages)
 }
 
+// selectPackages returns the module's packages that a run tests in the tier. A build tag only adds files, so the unit
+// tier omits the packages whose unit tests another tier of the run includes.
+func (r *repo) selectPackages(ctx context.Context, module string, t tier, o testOptions) ([]string, error) {
+	var covered []string
+	for _, other := range o.tiers {
+		if t.tag == "" && other.tag != "" {
+			tagged, err := r.testPackages(ctx, module, other, o.system)
+			if err != nil {
+				return nil, err
+			}
+			covered = append(covered, tagged...)
+		}
+	}
+
+	packages, err := r.testPackages(ctx, module, t, o.system)
+	return slices.DeleteFunc(packages, func(p string) bool { return o.omits(p) || slices.Contains(covered, p) }), err
+}
+
 // testPackages returns the import paths of the module's packages that have test files in the tier, in start order.
 func (r *repo) testPackages(ctx context.Context, module string, t tier, system string) ([]string, error) {
 	listed, err := r.listTestFiles(ctx, module, t.tag)
