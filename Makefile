@@ -46,9 +46,9 @@ up: ## Start a local cluster with the NATS and Garage operators; SYSTEM=backup a
 down: ## Remove the local cluster and its data (root)
 	@go -C test/cluster run ./cmd/holdfast-cluster down $(ARGS)
 
-test: ## Run the unit and integration tests; GARAGE=source adds those that need a compiled Garage (no root)
+test: ## Run the unit and integration tests; GARAGE=source adds the exhaustive ones and those that need a compiled Garage (no root)
 	@tools/dev/compile.sh 3
-	@$(dev) test $(test_flags)
+	@$(dev) test -quick $(test_flags)
 
 test-left-out: ## Compile Garage, and run the tests that the last "make test" left out (no root)
 	@$(dev) left-out $(started)

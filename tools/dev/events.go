@@ -17,6 +17,9 @@ const fullOnlyMessage = "runs only in make test-full"
 // testGarageMessage is the skip message of NeedsTestBuild in test/support/realgarage.
 const testGarageMessage = "needs the test build of Garage"
 
+// exhaustiveMessage is the skip message of Exhaustive in test/support/tier.
+const exhaustiveMessage = "left to make test-left-out"
+
 // needsMessage matches the skip message of Needs in test/support/tier.
 var needsMessage = regexp.MustCompile(`not run without .*`)
 
@@ -47,8 +50,8 @@ type tally struct {
 	passed, failed, skipped []testID
 	// fullOnly are the tests that were skipped because they run only in make test-full.
 	fullOnly []testID
-	// needTestGarage are the tests that were skipped because they cannot run on the prebuilt Garage.
-	needTestGarage []testID
+	// leftOut are the tests that were skipped because they are exhaustive, or cannot run on the prebuilt Garage.
+	leftOut []testID
 	// messages holds the first line of each message that a failed test logged.
 	messages map[testID][]string
 	// timings has an entry for each top-level test.
@@ -93,7 +96,7 @@ func (t *tally) recordMessages(id testID, output string) {
 
 func (t *tally) add(other tally) {
 	t.fullOnly = append(t.fullOnly, other.fullOnly...)
-	t.needTestGarage = append(t.needTestGarage, other.needTestGarage...)
+	t.leftOut = append(t.leftOut, other.leftOut...)
 	t.passed = append(t.passed, other.passed...)
 	t.failed = append(t.failed, other.failed...)
 	t.skipped = append(t.skipped, other.skipped...)
@@ -196,8 +199,8 @@ func (r *reader) skip(id testID) {
 	switch text := r.text(id); {
 	case strings.Contains(text, fullOnlyMessage):
 		r.tally.fullOnly = append(r.tally.fullOnly, id)
-	case strings.Contains(text, testGarageMessage):
-		r.tally.needTestGarage = append(r.tally.needTestGarage, id)
+	case strings.Contains(text, testGarageMessage), strings.Contains(text, exhaustiveMessage):
+		r.tally.leftOut = append(r.tally.leftOut, id)
 	case needsMessage.MatchString(text):
 		fmt.Fprintf(r.out, "skip %s: %s\n", id, needsMessage.FindString(text))
 	default:

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// leftOutFile lists the tests that the last unfiltered run could not run on the prebuilt Garage.
+// leftOutFile lists the tests that the last unfiltered run left out: the exhaustive ones, and those that cannot
+// run on the prebuilt Garage.
 var leftOutFile = filepath.Join("out", "test-left-out")
 
 func (r *repo) recordLeftOut(tests []testID) error {
@@ -43,8 +44,11 @@ func leftOutFlags(record string) []string {
 		names = append(names, name)
 	}
 
+	// Tests end in any order, and the test cache needs the same flags each time.
+	slices.Sort(packages)
+	slices.Sort(names)
 	return []string{
-		"-tiers=integration", "-garage=source",
+		"-tiers=unit,integration", "-garage=source",
 		"-package=" + strings.Join(slices.Compact(packages), " "),
 		"-run=^(" + strings.Join(slices.Compact(names), "|") + ")$",
 	}

@@ -27,6 +27,8 @@ type testOptions struct {
 	tiers []tier
 	// full enables the slow tests.
 	full bool
+	// quick asks to leave out the exhaustive tests. See isQuick.
+	quick bool
 	// compileGarage selects the test build of the newest Garage even if a prebuilt one is available.
 	compileGarage bool
 	// race enables the race detector, and selects the packages of racePackages.
@@ -65,6 +67,11 @@ func (o testOptions) isFiltered() bool {
 	return o.pattern != "" || o.system != "" || len(o.packages) > 0
 }
 
+// isQuick reports whether the run leaves out the exhaustive tests. One that selects tests, or asks for more, does not.
+func (o testOptions) isQuick() bool {
+	return o.quick && !o.isFiltered() && !o.full && !o.compileGarage
+}
+
 // settings returns the variables and flags of go test.
 func (o testOptions) settings(t tier) (env, flags []string) {
 	env = []string{"HOLDFAST_FULL=0"}
@@ -73,6 +80,11 @@ func (o testOptions) settings(t tier) (env, flags []string) {
 		// The test cache ignores variables that are read before the first test, as the model searches do.
 		env = []string{"HOLDFAST_FULL=1"}
 		flags = slices.Concat(flags, t.fullFlags, []string{"-count=1"})
+	}
+	if o.isQuick() {
+		env = append(env, "HOLDFAST_QUICK=1")
+	} else {
+		env = append(env, "HOLDFAST_QUICK=0")
 	}
 	if o.race { // which needs several times as much CPU
 		env = append(env, "CGO_ENABLED=1")
@@ -94,6 +106,7 @@ func testCommand(ctx context.Context, r *repo, args []string) error {
 	set := flag.NewFlagSet("test", flag.ContinueOnError)
 	names := set.String("tiers", "unit,integration", "comma-separated tiers to run")
 	set.BoolVar(&o.full, "full", false, "include slow tests and every server version")
+	set.BoolVar(&o.quick, "quick", false, "leave out the exhaustive tests, unless another flag selects or adds tests")
 	set.BoolVar(&o.race, "race", false, "run the tests of the controllers with the race detector")
 	set.StringVar(&o.pattern, "run", "", "run only the tests that match this pattern")
 	set.StringVar(&o.system, "system", "", "run only the tests of this system")
@@ -149,17 +162,19 @@ func (r *repo) runTiers(ctx context.Context, o testOptions, steps *progress.Repo
 	}
 
 	var results []result
+	var leftOut []testID
 	for _, t := range o.tiers {
 		steps.Step("compiling and running the " + t.name + " tests")
 		res, err := r.runTier(ctx, t, o, programs)
 		if err != nil {
 			return fmt.Errorf("%s tests: %w", t.name, err)
 		}
-		if r.selectServers(o).testGarage { // no test has a reason to be left out
-			res.tally.skipped = append(res.tally.skipped, res.tally.needTestGarage...)
+		if r.selectServers(o).testGarage && !o.isQuick() { // no test has a reason to be left out
+			res.tally.skipped = append(res.tally.skipped, res.tally.leftOut...)
 		}
+		leftOut = append(leftOut, res.tally.leftOut...)
 		if t.name == "integration" && !o.isFiltered() {
-			if err := r.recordLeftOut(res.tally.needTestGarage); err != nil {
+			if err := r.recordLeftOut(leftOut); err != nil {
 				return err
 			}
 		}
@@ -314,9 +329,9 @@ func (r *repo) report(results []result, filtered bool) error {
 		r.printf("%s:\n  %s", id, strings.Join(all.messages[id], "\n  "))
 		problems = append(problems, fmt.Errorf("failed: %s", id))
 	}
-	if leftOut := len(all.needTestGarage); leftOut > 0 {
-		r.printf("Left out %d tests that need a newer or patched Garage. To compile it and run them: "+
-			"make test-left-out", leftOut)
+	if leftOut := len(all.leftOut); leftOut > 0 {
+		r.printf("Left out %d tests that are exhaustive, or need a newer or patched Garage. "+
+			"To compile it and run them: make test-left-out", leftOut)
 	}
 	passed := len(all.passed)
 	failed := len(all.failed) + len(all.skipped)

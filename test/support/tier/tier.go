@@ -21,8 +21,20 @@ func FullOnly(tb testing.TB) {
 	}
 }
 
+// Quick reports whether the exhaustive tests are left out, by HOLDFAST_QUICK=1. Only a plain "make test" sets that.
+func Quick() bool { return os.Getenv("HOLDFAST_QUICK") == "1" }
+
+// Exhaustive marks a large table, a long search, an older server version, or a further variant of a scenario. A plain
+// "make test" leaves the test to "make test-left-out". Every other command runs it.
+func Exhaustive(tb testing.TB) {
+	tb.Helper()
+	if Quick() {
+		tb.Skip("left to make test-left-out")
+	}
+}
+
 // Needs skips the test unless a program that the test runner cannot install on every host is available. what names it.
-// The runner lists such tests as not run. It treats a skip other than those of FullOnly and Needs as a failure.
+// The runner lists such tests as not run. It treats a skip whose message it does not know as a failure.
 func Needs(tb testing.TB, available bool, what string) {
 	tb.Helper()
 	if !available {
