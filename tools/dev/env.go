@@ -36,13 +36,17 @@ type servers struct {
 
 // selectServers returns the servers of a test run. By default, it avoids compiling Garage if a prebuilt one exists.
 func (r *repo) selectServers(o testOptions) servers {
-	if o.full || o.compileGarage || !r.box.Prebuilt() {
-		return sourceServers(o.full, o.system)
-	}
-	return servers{
+	s := servers{
 		nats:   natsServers(toolbox.NATSServers),
 		garage: []server{{version: toolbox.PrebuiltGarage, tool: toolbox.GarageServer(toolbox.PrebuiltGarage)}},
 	}
+	if o.full || o.compileGarage || !r.box.Prebuilt() {
+		s = sourceServers(o.full, o.system)
+	}
+	if o.isQuick() {
+		s.nats = natsServers([]string{toolbox.Newest(toolbox.NATSServers)})
+	}
+	return s
 }
 
 // sourceServers returns every server version for a full run of Garage. Otherwise the only Garage is the test build of

@@ -134,8 +134,7 @@ func (l *lab) decoded() (all []byte, compressed int) {
 }
 
 func TestEveryFlippedBitIsReportedOrHarmless(t *testing.T) {
-	for entry := range strings.SplitSeq(os.Getenv("HOLDFAST_NATS_SERVERS"), ",") {
-		version, program, _ := strings.Cut(entry, "=")
+	for version, program := range realnats.Programs(t) {
 		for _, cipher := range []string{"", "chacha", "aes"} {
 			for _, compression := range []jetstream.StoreCompression{jetstream.NoCompression, jetstream.S2Compression} {
 				t.Run(fmt.Sprint(version, " ", cipher, " ", compression), func(t *testing.T) {

@@ -147,7 +147,8 @@ func (l *disks) filterJobs(consumer, filter string) {
 // startOverlappingQueue removes the filter of the consumer "wide" of a work queue, which servers before 2.15.4 accept.
 func startOverlappingQueue(t *testing.T) *disks {
 	t.Helper()
-	oldest, _ := realnats.Oldest()
+	tier.FullOnly(t)
+	oldest, _ := realnats.Oldest(t)
 	l := startDisksUnder(t, 20, "", scrubbing, ofVersion(oldest))
 	l.use(func(js jetstream.JetStream) error {
 		l.ok(js.CreateStream(l.Context(), jetstream.StreamConfig{

@@ -181,6 +181,7 @@ func TestTwoControllers(t *testing.T) {
 
 // The controller reverts manual edits and survives losing its status during a rollout.
 func TestEdits(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withJetStream("demo", 3))

@@ -148,8 +148,9 @@ func TestStreamOfAnotherKubernetesClusterIsNotCalledRetained(t *testing.T) {
 // that accepts overlapping filters, so only the controller can refuse them.
 func startWorkQueue(t *testing.T) (f *fixture, eu, us object) {
 	t.Helper()
+	_, oldest := realnats.Oldest(t)
 	f = newFixture(t, 1)
-	_, f.program = realnats.Oldest()
+	f.program = oldest
 	f.serve(3, nil)
 	f.connect()
 	f.run(f.user, f.intercept)

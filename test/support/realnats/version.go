@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"os"
 	"strings"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // PinnedVersion is the nats-server version that the samples name.
@@ -20,8 +23,31 @@ func Version() string {
 }
 
 // Oldest returns the first version and program in HOLDFAST_NATS_SERVERS, for tests of a defect that was fixed since.
-func Oldest() (version, program string) {
+// It marks the test as exhaustive, because a plain "make test" builds only the newest version.
+func Oldest(tb testing.TB) (version, program string) {
+	tb.Helper()
+	tier.Exhaustive(tb)
 	first, _, _ := strings.Cut(os.Getenv(serversVariable), ",")
 	version, program, _ = strings.Cut(first, "=")
 	return version, program
+}
+
+// Programs returns the programs in HOLDFAST_NATS_SERVERS by version, and fails the test if there are none. A plain
+// "make test" builds only the newest. A skipped subtest then makes "make test-left-out" repeat the test with all.
+func Programs(t *testing.T) map[string]string {
+	t.Helper()
+	programs := map[string]string{}
+	for entry := range strings.SplitSeq(os.Getenv(serversVariable), ",") {
+		if version, path, ok := strings.Cut(strings.TrimSpace(entry), "="); ok {
+			programs[version] = path
+		}
+	}
+	if len(programs) == 0 {
+		t.Fatal(serversVariable + " is not set: run the tests through make")
+	}
+
+	if tier.Quick() {
+		t.Run("older versions", func(t *testing.T) { tier.Exhaustive(t) })
+	}
+	return programs
 }

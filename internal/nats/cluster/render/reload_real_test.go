@@ -27,7 +27,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // A keyChange is a change of one key on a running server.
@@ -128,6 +130,7 @@ func keyChanges(r rootFS) map[string][]keyChange {
 // Changes every rendered key on a running server of each version and reloads it. Allowlisted changes must take effect.
 // The outcome of the others is printed.
 func TestRealServerReloads(t *testing.T) {
+	tier.Exhaustive(t)
 	rows := keyChanges(newRootFS(t))
 	for _, key := range render.ConfigKeys() {
 		if rows[key] == nil {
@@ -135,7 +138,7 @@ func TestRealServerReloads(t *testing.T) {
 		}
 	}
 
-	for version, program := range realServers(t) {
+	for version, program := range realnats.Programs(t) {
 		for _, key := range slices.Sorted(maps.Keys(rows)) {
 			for i := range rows[key] {
 				what := rows[key][i].what

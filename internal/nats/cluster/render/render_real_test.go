@@ -29,28 +29,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
-
-// serversVariable names the nats-server programs to try: 2.15.2=/path/to/one,2.15.3=/path/to/another.
-const serversVariable = "HOLDFAST_NATS_SERVERS"
-
-// realServers returns the nats-server binaries by version. It fails the test if none is configured.
-func realServers(t *testing.T) map[string]string {
-	t.Helper()
-	out := map[string]string{}
-	for entry := range strings.SplitSeq(os.Getenv(serversVariable), ",") {
-		if version, path, ok := strings.Cut(strings.TrimSpace(entry), "="); ok {
-			out[version] = path
-		}
-	}
-
-	if len(out) == 0 {
-		t.Fatalf("%s is not set: give it as version=path of nats-server programs, separated by commas "+
-			"(tools/toolbox builds them)", serversVariable)
-	}
-	return out
-}
 
 // variants returns specs that together use every configuration key.
 func variants() map[string]render.Input {
@@ -92,7 +73,7 @@ func trust(operator *testjwt.Operator) *render.Trust {
 }
 
 func TestRealServerReadsConfig(t *testing.T) {
-	for version, program := range realServers(t) {
+	for version, program := range realnats.Programs(t) {
 		for name, in := range variants() {
 			t.Run(version+"/"+name, func(t *testing.T) {
 				in.Cluster.Spec.Version = version
@@ -110,7 +91,7 @@ func TestRealServerReadsConfig(t *testing.T) {
 
 // A real server reports the rendered revision, tags and limits, and exits after the Pod's preStop command.
 func TestRealServerReportsRevision(t *testing.T) {
-	for version, program := range realServers(t) {
+	for version, program := range realnats.Programs(t) {
 		t.Run(version, func(t *testing.T) {
 			out := mustRender(t, quickstartWith(func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
 				spec.Version = version
