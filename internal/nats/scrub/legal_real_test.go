@@ -190,6 +190,7 @@ func applications(js jetstream.JetStream, isLarge bool) []*application {
 }
 
 func TestLegalUseCausesNoFinding(t *testing.T) {
+	tier.Exhaustive(t)
 	for _, cipher := range []string{"", "aes"} {
 		t.Run("cipher "+cipher, func(t *testing.T) {
 			t.Parallel()

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // A lab is a standalone server.
@@ -134,6 +135,7 @@ func (l *lab) decoded() (all []byte, compressed int) {
 }
 
 func TestEveryFlippedBitIsReportedOrHarmless(t *testing.T) {
+	tier.Exhaustive(t)
 	for version, program := range realnats.Programs(t) {
 		for _, cipher := range []string{"", "chacha", "aes"} {
 			for _, compression := range []jetstream.StoreCompression{jetstream.NoCompression, jetstream.S2Compression} {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // everyController also has the charts that charts omits.
@@ -111,6 +112,7 @@ func TestAuthControllerRunsOnceItHasAConnection(t *testing.T) {
 }
 
 func TestCommonLabelsNamesAndSpreadConstraints(t *testing.T) {
+	tier.Exhaustive(t)
 	for _, c := range everyController() {
 		t.Run(c.program, func(t *testing.T) {
 			g := gomega.NewWithT(t)

@@ -11,10 +11,13 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // The parent starts without images, and sets exactly the keys that Helm asks for.
 func TestChartsWorkAsConditionalDependencies(t *testing.T) {
+	tier.Exhaustive(t)
 	requiredKey := regexp.MustCompile(`(\S+) is required, because none is published`)
 	images := map[string]int{"holdfast-backup": 2, "holdfast-garage": 1, "holdfast-nats": 2, "holdfast-rook": 1}
 

@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/conversion"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 const garageClusterCRD = "garageclusters.garage.rajsingh.info"
@@ -32,6 +33,7 @@ func clusterCRDOf(t *testing.T, found objects) *apiextensionsv1.CustomResourceDe
 
 // Objects are generated from the chart's schemas and pruned as in the API server, so new fields are covered.
 func TestGarageConversionIsLossless(t *testing.T) {
+	tier.Exhaustive(t)
 	g := gomega.NewWithT(t)
 	schemas := map[string]*schema.Structural{}
 	for _, version := range clusterCRDOf(t, garageChart().withCRDs().rendered(t, "default", nil)).Spec.Versions {

@@ -69,6 +69,7 @@ var plannedEdits = []string{
 // Each history applies a batch of edits to a healthy cluster, and then reverts it. The model cannot finish a drain, so
 // a node counts as removed once its drain has passed the checks and starts the trial scan.
 func TestPlanPredictsReconcile(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	random := rand.New(rand.NewPCG(tier.Seed(), 0))
 

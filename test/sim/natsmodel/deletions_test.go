@@ -9,10 +9,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // Deletion must be blocked while streams exist or may exist, even during a rollout, and must complete afterwards.
 func TestDeletions(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	deletions.expectInvariants(t, map[string]int{released: 80, ordered: 5, "delete a stream": 100}, Deletions)
 }

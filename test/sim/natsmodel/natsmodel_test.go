@@ -90,6 +90,7 @@ var rollouts = scenario{
 // A reloadable change restarts no server unless the reload fails. In the end, every server runs the configuration in
 // its ConfigMap.
 func TestReloads(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	reloads.expectInvariants(t, map[string]int{given: 150, reloaded: 100, fallbacks: 5, shared: 5}, reloads.failures,
 		reloads.edits, reloads.tampering)
@@ -109,6 +110,7 @@ var reloads = scenario{
 
 // No sequence of version edits may make a server skip a minor version.
 func TestVersions(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	versions.expectInvariants(t, map[string]int{touched: 100}, versions.failures, versions.edits, versions.tampering)
 }

@@ -66,6 +66,7 @@ var plannedEdits = []string{
 // Each history applies a batch of edits to a healthy cluster, and then reverts it. The model cannot move streams, so a
 // server counts as removed once the operator has journalled its removal.
 func TestPlanPredictsReconcile(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	random := rand.New(rand.NewPCG(tier.Seed(), 0))
 

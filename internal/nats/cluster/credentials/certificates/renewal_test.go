@@ -5,11 +5,14 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // Simulates thirty years, reconciling every five days and restarting at most one outdated server each time. The servers
 // must always trust each other.
 func TestDecadesOfRenewals(t *testing.T) {
+	tier.Exhaustive(t)
 	l := running(t)
 	renewals := map[ActionKind]int{}
 	for day := 0; day < 30*365; day += 5 {
@@ -48,6 +51,7 @@ func TestDecadesOfRenewals(t *testing.T) {
 
 // Losing or damaging one Secret never isolates a running server, however late the controller reacts.
 func TestServersAlwaysTrustEachOther(t *testing.T) {
+	tier.Exhaustive(t)
 	rapid.Check(t, func(t *rapid.T) {
 		l := running(t)
 		check := func() {
