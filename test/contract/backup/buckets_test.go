@@ -171,6 +171,7 @@ func TestBucketRestoreResumesAndOverwritesOnlyWithAcknowledgement(t *testing.T) 
 }
 
 func TestObjectWrittenDuringARestoreIsKept(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	g := startGarage(t)
 	source := g.bucket("source")
@@ -277,6 +278,7 @@ func TestBucketRestoreAndCopySurviveACrashAtEachWrite(t *testing.T) {
 }
 
 func TestRestoreReportsAnUnreadableObjectThatItKeeps(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	g := startGarage(t)
 	source := g.bucket("source")
@@ -296,6 +298,7 @@ func TestRestoreReportsAnUnreadableObjectThatItKeeps(t *testing.T) {
 }
 
 func TestCopyFromBeforeAStoppedDeletionIsHeld(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	source := startGarage(t).bucket("source")
 	source.put("deleted", "content")
@@ -310,6 +313,7 @@ func TestCopyFromBeforeAStoppedDeletionIsHeld(t *testing.T) {
 }
 
 func TestAcknowledgedRestoreReplacesAnUnreadableObject(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	g := startGarage(t)
 	source := g.bucket("source")

@@ -120,6 +120,7 @@ func TestCopyNeedsRoomAndConsent(t *testing.T) {
 }
 
 func TestCopyGoesOnAroundFailuresAndClients(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	g := startGarage(t)
 	source := g.bucket("source")

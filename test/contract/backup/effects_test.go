@@ -72,6 +72,7 @@ func TestRestoreReportsWhatExpires(t *testing.T) {
 }
 
 func TestRestoredSourcesContinue(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	for _, replicas := range tier.Scale([]int{1}, []int{1, 3}) {
 		accounts := startNATS(t, "", replicas)

@@ -60,6 +60,7 @@ func damage(t *testing.T, s schedule, run int, file string, change func([]byte) 
 }
 
 func TestDamageToAnyFileFailsVerification(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	source := startGarage(t).bucket("source")
 	account := startNATS(t, "", 1)[0]
@@ -133,6 +134,7 @@ func TestWrongKeyIsRefusedBeforeAnyWrite(t *testing.T) {
 }
 
 func TestFailingDestinationHarmsNoEarlierRun(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	g := startGarage(t)
 	source := g.bucket("source")
@@ -236,6 +238,7 @@ func (s schedule) pruneAfter(run, count int) task.Task {
 
 // A crash after one write is a crash before the next. Every later request fails, as if the agent were dead.
 func TestPruneSurvivesACrashAtEachWrite(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	g := startGarage(t)
 	s, _, backups := threeRuns(t, g)
@@ -345,6 +348,7 @@ func TestPruneDuringOtherOperations(t *testing.T) {
 }
 
 func TestPruneKeepsAllDataWhileARunIsUnreadable(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	source := startGarage(t).bucket("source")
 	source.put("key", "content")
@@ -368,6 +372,7 @@ func TestPruneKeepsAllDataWhileARunIsUnreadable(t *testing.T) {
 }
 
 func TestDamagedFileDoesNotStopTheRestOfARestore(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	g := startGarage(t)
 	accounts := startNATS(t, "", 1)
@@ -393,6 +398,7 @@ func TestDamagedFileDoesNotStopTheRestOfARestore(t *testing.T) {
 }
 
 func TestPruneDoesNotTakeAnUnreadableFolderForAnEmptyOne(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	source := startGarage(t).bucket("source")
 	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
@@ -431,6 +437,7 @@ func TestPruneLeavesWhatIsNoRun(t *testing.T) {
 }
 
 func TestOneRunRepairsAllDamage(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	g := startGarage(t)
 	source := g.bucket("source")

@@ -54,6 +54,7 @@ func (a *account) add(subject string, messages int) {
 }
 
 func TestUnreadableObjectAffectsOnlyItself(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	g := startGarage(t)
 	accounts := startNATS(t, "", 1)
@@ -226,6 +227,7 @@ func TestInterruptedVerificationContinues(t *testing.T) {
 }
 
 func TestTrafficFollowsTheChange(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	g := startGarage(t)
 	a := startNATS(t, "", 1)[0]
@@ -264,6 +266,7 @@ func TestTrafficFollowsTheChange(t *testing.T) {
 }
 
 func TestDamagedArchiveIsNeitherInheritedNorChosen(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	a := startNATS(t, "", 1)[0]
 	fillOrders(a, 1)
@@ -407,6 +410,7 @@ func TestRestartDoesNotReleaseTheLastCompleteCopy(t *testing.T) {
 }
 
 func TestFailedAttemptIsNotWasted(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	g := startGarage(t)
 	a := startNATS(t, "", 1)[0]

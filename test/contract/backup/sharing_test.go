@@ -33,6 +33,7 @@ func TestIdleStreamKeepsTwoArchives(t *testing.T) {
 }
 
 func TestDamagedFileAffectsEveryCopyThatHasIt(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	source := startGarage(t).bucket("source")
 	s := schedule{Destination: directory(t, ""), garage: source.asSource()}

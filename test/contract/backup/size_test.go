@@ -54,6 +54,7 @@ func (a *account) watchListings() func() int {
 }
 
 func TestOverwrittenKeysAreFoundWithoutListingTheBucket(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	const keys = 1000
 	for name, c := range map[string]struct {
@@ -288,6 +289,7 @@ func TestRestoreOutlastsABrokenDownload(t *testing.T) {
 }
 
 func TestConsumersAboveTheLimitAreRestored(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	type scenario struct{ consumers, limit, servers int }
 	lowered := scenario{consumers: 3, limit: 2, servers: 1}
@@ -312,6 +314,7 @@ func TestConsumersAboveTheLimitAreRestored(t *testing.T) {
 }
 
 func TestAccountLimitOnConsumersDoesNotCostTheTarget(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	a := startNATS(t, "", 1)[0]
 	addConsumers(a.fill(jetstream.StreamConfig{Name: "WIDE"}, 1), 3)

@@ -305,6 +305,7 @@ func expectBusyKeysRestored(t *testing.T, source, target *account, history int) 
 }
 
 func TestBusyKeyValueBucketKeepsEveryKey(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	accounts := startNATS(t, "", 1)
 	expectBusyKeysRestored(t, accounts[0], accounts[1], 1)
@@ -318,6 +319,7 @@ func TestBusyKeyValueBucketWithHistoryHasNoStaleValue(t *testing.T) {
 }
 
 func TestObjectReplacedDuringTheSnapshotIsWhole(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	accounts := startNATS(t, "", 1)
 	ctx := t.Context()

@@ -73,6 +73,7 @@ func TestEmptyMetadataVolumeBlocksNode(t *testing.T) {
 
 // Foreign staged changes are reported, never applied or reverted, and block the operator's own layout change.
 func TestForeignStagingBlocksLayoutChange(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster()

@@ -121,6 +121,7 @@ func TestReplicationFactorIsCorrectedBeforeFirstLayout(t *testing.T) {
 
 // EmptyDirs need no size. Deleting the Pod, as the status advises, yields an empty cluster with the new settings.
 func TestEphemeralClusterRestartsEmpty(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(singleNode, l.withToken(), func(cluster *v1beta2.GarageCluster) {

@@ -164,6 +164,7 @@ func TestFactorMigrationServesOnlyReadableObjects(t *testing.T) {
 }
 
 func TestUnconfirmedFactorChangeRestartsNothing(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := &drainFixture{fixture: start(t)}
 	l.cluster = l.fixture.cluster(func(cluster *v1beta2.GarageCluster) {

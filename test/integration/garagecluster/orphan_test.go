@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 const onlyNode = "garage-storage-0"
@@ -131,6 +132,7 @@ func TestOrphanDeletionKeepsData(t *testing.T) {
 
 // With whenDeleted: Retain, deleting the cluster does not release a PVC that was deleted by mistake.
 func TestClusterDeletionKeepsDeletedPVCUntilConfirmed(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	for _, consent := range []string{"annotation", "namespace"} {
 		t.Run(consent, func(t *testing.T) {

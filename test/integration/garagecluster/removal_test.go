@@ -86,6 +86,7 @@ func (l *fixture) waitDeleted(others ...string) {
 // Deleting an undrained member is blocked with or without the admission policy. It keeps running, keeps its role, and
 // reports what to do. TestScaleDownAndUpAgain covers a successful deletion.
 func TestDeletedMember(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster()

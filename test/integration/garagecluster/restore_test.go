@@ -369,6 +369,7 @@ func TestSuspendedRestoreKeepsTheNodeID(t *testing.T) {
 
 // A restore that brings back the PVCs without their content must not look like a new, empty cluster.
 func TestRecreatedNodeKeepsItsID(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(oneNode)

@@ -18,10 +18,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // Garage reports that it is healthy, but its only Pod is kept out of the S3 Service.
 func TestClusterWithoutAnEndpointIsNotReady(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 
 	var keysAreReadable atomic.Bool

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestConflictingSelectorsActivateNothing(t *testing.T) {
@@ -39,6 +40,7 @@ func TestConflictingSelectorsActivateNothing(t *testing.T) {
 }
 
 func TestHostPathsAreExclusiveAcrossClusters(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t)
 	other := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: f.Env.PrivilegedNamespace(t), Name: "other"}}
 	parent := f.pool(poolName)
@@ -103,6 +105,7 @@ func (oldKubernetes) ServerVersion() (*version.Info, error) {
 }
 
 func TestUnsupportedInstallationActivatesNothing(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t)
 	f.selectHosts(poolName, intoPool, 0)
 	f.create(f.pool(poolName))
@@ -119,6 +122,7 @@ func TestUnsupportedInstallationActivatesNothing(t *testing.T) {
 }
 
 func TestForgedMemberStartsNothing(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t)
 	f.create(f.pool(poolName))
 	forged := &v1beta1.GarageNode{Spec: v1beta1.GarageNodeSpec{

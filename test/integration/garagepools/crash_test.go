@@ -85,6 +85,7 @@ func TestCrashesNeverShareAnIdentity(t *testing.T) {
 
 // A leader stalls while it ungates a Pod. Its successor must not ungate a second Pod for the same Node.
 func TestLateRequestCannotStartASecondPod(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t)
 	stalled := false
 	f.injectCrashes(func(c crashinject.Call) []crashinject.Ending {

@@ -10,9 +10,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestPodGetsItsLabelsBack(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t)
 	f.bootstrap()
 

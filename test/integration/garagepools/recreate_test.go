@@ -14,10 +14,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // Nothing but the Nodes outlives the cluster, so they record what a successor needs to read the directories.
 func TestRecreatedPoolNeedsTheSameSettings(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t)
 	f.bootstrap()
 
@@ -56,6 +58,7 @@ func TestRecreatedPoolNeedsTheSameSettings(t *testing.T) {
 }
 
 func TestOrphanDeletionKeepsPoolRunning(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t)
 	f.bootstrap()
 	f.Must(f.Client.Delete(t.Context(), f.cluster, client.PropagationPolicy(metav1.DeletePropagationOrphan)))

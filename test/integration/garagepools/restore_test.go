@@ -58,6 +58,7 @@ func TestOrphanedPoolIsTakenBackWithoutRestart(t *testing.T) {
 }
 
 func TestAnotherOwnerIDTakesNoHostPaths(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t)
 	f.bootstrap()
 	f.deleteCluster()

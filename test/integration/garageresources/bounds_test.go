@@ -107,6 +107,7 @@ func TestForgedStatusGrantsNothing(t *testing.T) {
 }
 
 func TestCopiedKeyNameRevealsNoSecret(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := newFixture(t, 2)
 	stop := f.startOperator(nil, nil)
@@ -183,6 +184,7 @@ func TestDeletingAKeyPublishesNoWebsite(t *testing.T) {
 }
 
 func TestOwnerTakesALeftoverWebsiteOffline(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := startHandle(t, 2)
 	alice, _ := f.startTenants()

@@ -84,6 +84,7 @@ func TestAdminToken(t *testing.T) {
 
 // Foreground deletion would remove the Secret despite the finalizer, even if the servers are only unreachable.
 func TestAdminTokenInUseIsNotDeletedInTheForeground(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	const kind = v1beta1.KindGarageAdminToken
 	f := newFixture(t, 0)

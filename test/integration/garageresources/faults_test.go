@@ -277,6 +277,7 @@ func startLosingResponses(f *fixture, injector *crashinject.Injector, nameOf fun
 
 // A proxy replaces Garage's responses with status 404, after the request has taken effect.
 func TestErrorIsNeverReadAsNotFound(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	var (
 		broken, created atomic.Bool
@@ -419,6 +420,7 @@ func TestBucketsAndKeysReconcileDuringDisruptions(t *testing.T) {
 }
 
 func TestReclaimConsentOutlastsAFailedStatusWrite(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	for _, kind := range []string{keyKind, bucketKind} {
 		t.Run(kind, func(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestFeaturesThroughHandle(t *testing.T) {
@@ -212,6 +213,7 @@ func TestBucketAdoptionAndDeletion(t *testing.T) {
 }
 
 func TestCancelledDeletionKeepsABucketThatBecameEmpty(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := newFixture(t, 0)
 	ctx := t.Context()
@@ -337,6 +339,7 @@ func TestKeySecretAndSettings(t *testing.T) {
 
 // An application requests CreateBucket at every start, with a key that a script has created.
 func TestAdoptionChangesOnlyTheNameOfAKey(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := startHandle(t, 0)
 	bucket, err := realgarage.NewBucket(t.Context(), f.server, "photos")
@@ -389,6 +392,7 @@ func TestKeyImport(t *testing.T) {
 }
 
 func TestFailedImportNamesItsCauseAndCanBeCorrected(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := startHandle(t, 0)
 	id := "GK" + managed.RandomHex(12)
@@ -414,6 +418,7 @@ func TestFailedImportNamesItsCauseAndCanBeCorrected(t *testing.T) {
 }
 
 func TestBucketThatALocalAliasWouldHideIsAConflict(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := startHandle(t, 0)
 	const creator = "permissions: {createBucket: true}, "
@@ -445,6 +450,7 @@ func TestBucketThatALocalAliasWouldHideIsAConflict(t *testing.T) {
 }
 
 func TestEditAfterAnUnrecordedImportIsNotIgnored(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := newFixture(t, 0)
 	stop := f.startOperator(nil, nil)

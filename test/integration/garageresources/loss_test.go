@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestRotationKeepsBuckets(t *testing.T) {
@@ -61,6 +62,7 @@ func TestRotationKeepsBuckets(t *testing.T) {
 }
 
 func TestImportedKeySurvivesRecreation(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	const imported = "importKey: {secretRef: {name: from-vault}}, "
 	f := startHandle(t, 2)

@@ -26,6 +26,7 @@ func (f *fixture) afterGrace(check func(gomega.Gomega)) {
 }
 
 func TestDeletionIsCarriedOutWhenTheClusterReturns(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := newFixture(t, 0)
 	stop := f.startOperator(nil, nil)
@@ -120,6 +121,7 @@ func TestKeyWithoutResourceIsDisabled(t *testing.T) {
 
 // The Secret survives, so the other cluster gets a key with the same ID.
 func TestMovedKeyIsRevokedInItsFormerCluster(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := startHandle(t, 0)
 	f.ready(bucketKind, "photos", "")

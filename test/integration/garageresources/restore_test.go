@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // lose removes an object without running its finalizer, as a disaster does, and returns what a backup would have.
@@ -129,6 +130,7 @@ func TestTenantTakesBackItsBucket(t *testing.T) {
 }
 
 func TestKeyRecordsSurviveTheStatus(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	const (
 		expiry   = `expiresAt: "2099-01-01T00:00:00Z", `
@@ -389,6 +391,7 @@ func TestBucketsDoNotDependOnTheList(t *testing.T) {
 
 // Both deletions expired their key and got no further. The imported key comes back under another name.
 func TestKeysReturnAfterInterruptedDeletion(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := newFixture(t, 0)
 	stop := f.startOperator(nil, nil)
@@ -414,6 +417,7 @@ func TestKeysReturnAfterInterruptedDeletion(t *testing.T) {
 }
 
 func TestKeyWaitsForQueuedBuckets(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := newFixture(t, 0)
 	var isSlow atomic.Bool
@@ -491,6 +495,7 @@ func TestUnconfirmedTakeBackIsRepeated(t *testing.T) {
 }
 
 func TestLeftoversDoNotDisplace(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := newFixture(t, 0)
 	stop := f.startOperator(nil, nil)
@@ -528,6 +533,7 @@ func TestLeftoversDoNotDisplace(t *testing.T) {
 }
 
 func TestRecreatedHandleRemembersLostNodes(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := newFixture(t, 0)
 	stop := f.startOperator(nil, nil)

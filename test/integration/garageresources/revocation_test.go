@@ -124,6 +124,7 @@ func TestTenantCannotBlockRevocation(t *testing.T) {
 
 // The owner extends an expired key in a reconcile that fails afterwards, and then makes every reconcile fail early.
 func TestStaleStatusCannotPreventExpiry(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	const expired = `expiresAt: "2020-01-01T00:00:00Z", `
 	f := startHandle(t, 0)
@@ -211,6 +212,7 @@ func TestOwnRevocationsComeLast(t *testing.T) {
 
 // Replies about the key grow too large, or copying its buckets fails. Its holder can cause both.
 func TestLeakedKeyCannotOutliveItsRotation(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	var huge, failing atomic.Value
 	f := newFixture(t, 0)
@@ -336,6 +338,7 @@ func TestNamespaceDeletionRevokesKeys(t *testing.T) {
 }
 
 func TestSuspendedClusterRevokesKeys(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := newFixture(t, 0)
 	f.startOperator(nil, nil)

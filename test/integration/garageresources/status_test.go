@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestSecretHasTheServersRegion(t *testing.T) {
@@ -89,6 +90,7 @@ func TestOneCommitExchangesNames(t *testing.T) {
 }
 
 func TestRecreatedBucketsExchangeNames(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := startHandle(t, 0)
 	other := map[string]string{"blue": "green", "green": "blue"}
@@ -108,6 +110,7 @@ func TestRecreatedBucketsExchangeNames(t *testing.T) {
 }
 
 func TestTenantCannotTakeANameDuringAnExchange(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	var isFailing atomic.Bool
 	f := newFixture(t, 1)
@@ -213,6 +216,7 @@ func TestFieldsWithoutEffectAreAcceptedWithWarning(t *testing.T) {
 
 // With watchNamespaces, deleting a namespace removes the operator's Role before the resources.
 func TestDeletingWatchedNamespaceRevokesKeys(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	const tokenKind = v1beta1.KindGarageAdminToken
 	var remaining []rbacv1.PolicyRule
@@ -261,6 +265,7 @@ func TestDeletingWatchedNamespaceRevokesKeys(t *testing.T) {
 }
 
 func TestRestoredAdminTokenIsKept(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	const kind = v1beta1.KindGarageAdminToken
 	f := newFixture(t, 0)

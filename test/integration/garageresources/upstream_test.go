@@ -11,9 +11,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestBucketScopeOpensAndClosesTheCluster(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	const denied = v1beta1.ReasonReferenceNotPermitted
 	f := startHandle(t, 2)
@@ -70,6 +72,7 @@ func TestBucketScopeOpensAndClosesTheCluster(t *testing.T) {
 
 // Before 0.9.1, garage-operator let every tenant reach all buckets.
 func TestTakenOverKeyKeepsOnlyWhatItsGrantsAllow(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := newFixture(t, 1)
 	stop := f.startOperator(nil, nil)
@@ -107,6 +110,7 @@ func TestTakenOverKeyKeepsOnlyWhatItsGrantsAllow(t *testing.T) {
 }
 
 func TestWebsiteURLInTheSecretFollowsTheBucket(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	f := startHandle(t, 0)
 	secret := func() map[string]string { return f.secret("app") }

@@ -176,6 +176,7 @@ func TestAccountReturnsAfterAnUnrecordedDeletion(t *testing.T) {
 
 // A server refuses a JWT that was issued before the last deletion, even if it has never had that JWT.
 func TestAccountReturnsAfterADeletionBetweenSigningAndPushing(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 
 	l := runningLab(t, 1, 1)
@@ -206,6 +207,7 @@ func (l *lab) stopAndDeleteOrders() {
 }
 
 func TestUserDeletedAfterItsAccountStaysRevoked(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := runningLab(t, 1, 1)
 	deleted := l.credentials("shop")

@@ -21,9 +21,11 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestDiscardedCredentialsArePredictedAndReported(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := newLab(t, 1, 0)
 	l.options.SystemConnection = client.ObjectKey{}

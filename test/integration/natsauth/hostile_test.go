@@ -32,6 +32,7 @@ import (
 const narrowed = "permissions: {publish: {allow: [a]}}"
 
 func TestRevocationIgnoresBrokenSpecsAndSecrets(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := runningLab(t, 2, 1)
 	team := l.tenant(1)
@@ -114,6 +115,7 @@ func (f roundTripper) RoundTrip(request *http.Request) (*http.Response, error) {
 
 // A tenant that updates its objects in a loop wins every race with the controller's status updates.
 func TestRevocationNeedsNoWriteToTheTenantsObjects(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := newLab(t, 2, 1)
 	team := l.tenant(1)
@@ -164,6 +166,7 @@ func TestRevocationNeedsNoWriteToTheTenantsObjects(t *testing.T) {
 }
 
 func TestRevocationWorksWhenTheJWTIsFull(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	t.Run("maxPayload", func(t *testing.T) { expectRevocationInFullJWT(t, 16<<10, 400) })
 	t.Run("status", func(t *testing.T) {
@@ -246,6 +249,7 @@ func (l *lab) unrevokedKeys() (ids []string) {
 }
 
 func TestNamespaceDeletionRevokesOrReports(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := runningLab(t, 2, 1)
 	team := l.tenant(1)
@@ -295,6 +299,7 @@ func TestNamespaceDeletionRevokesOrReports(t *testing.T) {
 }
 
 func TestLostGrantIsReportedIfNoServerCanBeTold(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := runningLab(t, 2, 1)
 	team := l.tenant(1)
@@ -313,6 +318,7 @@ func TestLostGrantIsReportedIfNoServerCanBeTold(t *testing.T) {
 }
 
 func TestUnloadedAccountIsNotTreatedAsEmpty(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := runningLab(t, 2, 1)
 	team := l.tenant(1)

@@ -198,6 +198,7 @@ func TestRolesConfineATenant(t *testing.T) {
 }
 
 func TestExpiredRevocationsAreRemoved(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := runningLab(t, 1, 1)
 	forever := l.addUser("app", "orders")
@@ -292,6 +293,7 @@ func TestExpiringUserKeepsWorkingAcrossRenewals(t *testing.T) {
 }
 
 func TestImportByPublicKey(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := runningLab(t, 1, 1)
 	identity := l.newKey(nkeys.PrefixByteAccount)

@@ -279,6 +279,7 @@ func TestRevocationsSurviveARebuildWithoutServers(t *testing.T) {
 }
 
 func TestPruneAndApplyLeavesNoOldCredentials(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	for name, order := range map[string]func(backup){"in order": func(backup) {}, "in reverse": slices.Reverse[backup]} {
 		t.Run(name, func(t *testing.T) {

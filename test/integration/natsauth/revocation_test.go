@@ -58,6 +58,7 @@ func TestReplacedKeysAreRevoked(t *testing.T) {
 }
 
 func TestNarrowingPermissionsRevokesEarlierJWTs(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := runningLab(t, 1, 1)
 	key := l.newKey(nkeys.PrefixByteUser)
@@ -85,6 +86,7 @@ func TestNarrowingPermissionsRevokesEarlierJWTs(t *testing.T) {
 }
 
 func TestRevocationsSurviveLossOfStatus(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := runningLab(t, 1, 1)
 	revoked := [][]byte{l.credentials("shop"), l.addUser("admin", "sys"), l.credentials("orders-admin")}
@@ -110,6 +112,7 @@ func TestRevocationsSurviveLossOfStatus(t *testing.T) {
 }
 
 func TestRecreatedAccountKeepsItsRevocations(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := runningLab(t, 1, 1)
 	deleted := l.credentials("shop")

@@ -21,6 +21,7 @@ import (
 )
 
 func TestWithdrawingAGrantRevokesAccess(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	shared := runningLab(t, 3, 1)
 	t.Run("user", func(t *testing.T) {

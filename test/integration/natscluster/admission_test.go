@@ -103,6 +103,7 @@ func TestAdmissionChangesAreKept(t *testing.T) {
 
 // A single server cannot be replaced, so a change that needed a new volume would block the cluster.
 func TestOverriddenClassBlocksNoSingleServer(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := newLab(t)
 	l.MutateObjects()

@@ -96,6 +96,7 @@ func TestImpossibleConsumerPositionIsContainedAndRepaired(t *testing.T) {
 }
 
 func TestFullStaticAccountIsReported(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	cluster := withJetStream("demo", 1)

@@ -83,6 +83,7 @@ func ofVersion(version string) func(*v1beta1.NatsClusterSpec) {
 // A revision that cannot start reaches only one server, even if another Pod is deleted. A corrected spec then rolls
 // out.
 func TestBadRevisionReachesOneServer(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := startWithCrasher(t)
 	l.Add(withJetStream("demo", 3))
@@ -111,6 +112,7 @@ func TestBadRevisionReachesOneServer(t *testing.T) {
 
 // A corrected spec reaches a crashing server even without quorum.
 func TestAServerThatCannotStartIsCorrected(t *testing.T) {
+	tier.Exhaustive(t)
 	for name, replicas := range map[string]int32{"one": 1, "two": 2} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -140,6 +142,7 @@ func TestAServerThatCannotStartIsCorrected(t *testing.T) {
 }
 
 func TestScaledToZeroIsRestored(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withJetStream("demo", 3))
@@ -226,6 +229,7 @@ func TestEditedConfigurations(t *testing.T) {
 // A server that crashes during a paused rollout starts with a manually edited ConfigMap. The controller restores the
 // ConfigMap and restarts the server, although the edit kept the revision.
 func TestAServerStartedWithAnEdit(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withoutSystemUser(withJetStream("demo", 3)))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // isGone reports whether the NatsCluster demo no longer exists.
@@ -88,6 +89,7 @@ func TestDeletionGuard(t *testing.T) {
 }
 
 func TestForceDeleteWithAnotherValueIsReportedAndIgnored(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withJetStream("demo", 1))
@@ -106,6 +108,7 @@ func TestForceDeleteWithAnotherValueIsReportedAndIgnored(t *testing.T) {
 
 // Deletion is immediate if the cluster has no streams, never ran, or is force-deleted.
 func TestDeletionWithoutData(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	never := withJetStream("never", 3)
@@ -131,6 +134,7 @@ func TestDeletionWithoutData(t *testing.T) {
 
 // Foreground deletion would stop the servers despite the finalizer, so it is denied unless force-delete is set.
 func TestDeletionInTheForeground(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withJetStream("demo", 1))
@@ -178,6 +182,7 @@ func TestDeletionInTheForeground(t *testing.T) {
 
 // Spec changes still apply while deletion is blocked.
 func TestSpecAppliesWhileDeletionIsBlocked(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withJetStream("demo", 1))

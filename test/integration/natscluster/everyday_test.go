@@ -109,6 +109,7 @@ func TestStorageChanges(t *testing.T) {
 
 // Fields that are otherwise immutable can be corrected until a server is ready.
 func TestNewClusterIsCorrectedByEditing(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	operator := testjwt.NewOperator("main")
@@ -140,6 +141,7 @@ func TestNewClusterIsCorrectedByEditing(t *testing.T) {
 
 // The status quotes a certificate that does not match spec.tls.serverName. Correcting the name restarts nothing.
 func TestTLSServerName(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	operator := testjwt.NewOperator("main")

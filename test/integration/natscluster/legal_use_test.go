@@ -71,6 +71,7 @@ func (l *lab) newJudge() *falsealarm.Judge {
 
 // The test injects no fault. Its output has the ledger's list of edits if it fails.
 func TestLegalUseRaisesNoAlarm(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	program := ledgerproc.Build(t)
 

@@ -98,6 +98,7 @@ func TestReplacementOfAPendingServerBlocks(t *testing.T) {
 // Servers do not report the streams of an account that they have not loaded. Neither a scale-down nor a deletion may
 // take them for empty. Restoring the account completes the scale-down with every message.
 func TestUnloadedAccountBlocksRemovalAndDeletion(t *testing.T) {
+	tier.Exhaustive(t)
 	for name, unload := range map[string]func(*populated){
 		"JetStream disabled": func(p *populated) {
 			p.push(p.operator.Resign(p.account, nil))
@@ -156,6 +157,7 @@ func (p *populated) push(account testjwt.Account) {
 }
 
 func TestRestartAndForcedDeletionNameWhatTheyDiscard(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	cluster := withJetStream("demo", 1)

@@ -114,6 +114,7 @@ func TestSuperclusterHasOneQuorum(t *testing.T) {
 
 // The server is healthy, but its Pod is not an endpoint of the client Service, as with a failing sidecar.
 func TestClusterWithoutAnEndpointIsNotReady(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 
 	l := start(t)

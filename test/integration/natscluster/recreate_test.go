@@ -129,6 +129,7 @@ func TestWaitingDeletionIsCancelled(t *testing.T) {
 
 // A wrong manifest does not unprotect the servers that it reclaims, and a refused cancellation leaves a way out.
 func TestStreamsSurviveAWrongManifestAndARefusedCancellation(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()
@@ -160,6 +161,7 @@ func TestStreamsSurviveAWrongManifestAndARefusedCancellation(t *testing.T) {
 
 // The garbage collector has released the servers by the time of the error, so the deletion could finish.
 func TestTransientErrorDoesNotFinishACancelledDeletion(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()
@@ -216,6 +218,7 @@ func (c fullQuota) Create(ctx context.Context, object client.Object, options ...
 
 // A prune deletes the trust and the system credentials together with the cluster.
 func TestDeletionWithoutCredentials(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	operator := testjwt.NewOperator("main")
@@ -297,6 +300,7 @@ func policyFor(object client.Object) metav1.DeletionPropagation {
 
 // Objects that lack the marker gain it in place, and an installation with another owner ID then takes none of them.
 func TestMarkers(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withJetStream("demo", 1))

@@ -47,6 +47,7 @@ func TestServerThatMissedAJWTRenewalIsRestartedOnce(t *testing.T) {
 
 // A standalone server cannot be replaced. Its PVC is updated in place, and its limit cannot go below its accounts'.
 func TestStandaloneServerSettings(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	operator := testjwt.NewOperator("main")

@@ -131,6 +131,7 @@ func (l *lab) expectBlocked(name, why string, want []string, how func(*v1beta1.N
 
 // Scaling down deletes the server's objects, and the others drop its route by reload.
 func TestScaleDownWithoutJetStream(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(plain("relay", 3))

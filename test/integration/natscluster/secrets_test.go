@@ -180,6 +180,7 @@ func TestEncryptRunningCluster(t *testing.T) {
 
 // One leaf node can be reloaded and one cannot. Both have a paused rollout and an invalid spec without the remote.
 func TestWithdrawnGrantClosesLeafRemoteWhileBlocked(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := startLinked(t)
 	certificate := pair(t, newAuthority(t), l.serviceHost("hub-leafnodes"), time.Hour)

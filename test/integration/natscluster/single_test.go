@@ -206,6 +206,7 @@ func answers(port int) error {
 
 // A server with the only replica of a stream on ephemeral storage restarts only when forced.
 func TestRestartWithoutPVC(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	cluster := withJetStream("brief", 1)

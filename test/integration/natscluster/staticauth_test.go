@@ -144,6 +144,7 @@ func TestStaticAuthOnAnExistingCluster(t *testing.T) {
 
 // Servers before 2.15.4 accept the wider subscription, and deliver foo.secret.data to it.
 func TestSubscriptionCannotBeWiderThanItsPermission(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 
 	l := start(t)
@@ -171,6 +172,7 @@ func TestSubscriptionCannotBeWiderThanItsPermission(t *testing.T) {
 
 // Servers before 2.15.4 answer the new account with "no responders".
 func TestNewAccountImportsAServiceAfterAReload(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 
 	const provider = `

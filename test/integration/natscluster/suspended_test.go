@@ -70,6 +70,7 @@ func (l *lab) untilSteadyWithoutAlarm() {
 }
 
 func TestSuspendedClusterIsScaledToZeroAndResumed(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()
@@ -196,6 +197,7 @@ func (l *lab) untilTokenRefused(server string) {
 }
 
 func TestSuspendedClusterWithoutSystemUserRestartsForCredentials(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()
@@ -238,6 +240,7 @@ func TestSuspendedClusterWithoutSystemUserRestartsForCredentials(t *testing.T) {
 }
 
 func TestTokenIsRevokedBesideAForeignService(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	cluster := withJetStream("demo", 3)
@@ -263,6 +266,7 @@ func TestTokenIsRevokedBesideAForeignService(t *testing.T) {
 }
 
 func TestBlockedClusterReportsALoginThatOnlyALossWouldRevoke(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	cluster := withJetStream("demo", 1)
@@ -326,6 +330,7 @@ func (l *lab) budgetLimits() (string, error) {
 }
 
 func TestClosedBudgetCanBeFixedOrDisabled(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withJetStream("demo", 3))

@@ -152,6 +152,7 @@ func TestGeneratedSystemUsers(t *testing.T) {
 }
 
 func TestSystemUserWaitsForClientsThatItWouldLockOut(t *testing.T) {
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withoutSystemUser(withJetStream("demo", 1)))

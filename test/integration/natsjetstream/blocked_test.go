@@ -10,6 +10,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestFirstSeqNeverPurgesAnExistingStream(t *testing.T) {
@@ -65,6 +66,7 @@ func blockStream(t *testing.T) (*fixture, object) {
 }
 
 func TestBlockedStreamKeepsItsMarker(t *testing.T) {
+	tier.Exhaustive(t)
 	f, stream := blockStream(t)
 	config := f.stream("s").Config
 	f.Expect(config.Metadata).To(gomega.HaveKeyWithValue(v1beta1.MetadataOwner, string(stream.GetUID())))
@@ -83,6 +85,7 @@ func TestBlockedStreamServesItsConsumers(t *testing.T) {
 
 // The marker cannot be restored here, because any update would make the consumer expire.
 func TestUnmarkedConsumerKeepsItsOwner(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t, 1)
 	f.serve(1, nil)
 	f.connect()

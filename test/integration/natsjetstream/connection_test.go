@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/testca"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // trusting returns the settings of a server with the given accounts.
@@ -205,6 +206,7 @@ func TestWithdrawnGrantRevokesAccess(t *testing.T) {
 }
 
 func TestOutageDoesNotBlockNamespaceDeletion(t *testing.T) {
+	tier.Exhaustive(t)
 	f, connection, _, ref := shareConnection(t)
 	deleted := f.createSynced("Stream", "s", ref+", deletionPolicy: Delete")
 	kept := f.createSynced("Stream", "kept", ref)
@@ -226,6 +228,7 @@ func TestOutageDoesNotBlockNamespaceDeletion(t *testing.T) {
 
 // TestSilentServerDelaysNoOtherConnection blocks 18 reconciles on nine connections. Each connection admits two.
 func TestSilentServerDelaysNoOtherConnection(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	silence, resume := context.WithCancel(t.Context())
 	defer resume()
@@ -266,6 +269,7 @@ func TestSilentServerDelaysNoOtherConnection(t *testing.T) {
 
 // The NatsConnection of a leaf remote must become Ready, or GitOps tools wait for it forever.
 func TestConnectionToLeafnodePort(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t, 1)
 	operator := testjwt.NewOperator("main")
 	address := ports.Address(t)

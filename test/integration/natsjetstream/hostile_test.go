@@ -8,10 +8,12 @@ import (
 
 	"github.com/holdfast-dev/holdfast/test/support/hostile"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // The healthy connection uses WebSocket, which the controller handles apart from the client library.
 func TestHostileServerAffectsOnlyItsConnection(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t, 1)
 	address := ports.Address(t)
 	f.serve(1, map[string]any{"websocket": map[string]any{"listen": address, "no_tls": true}})

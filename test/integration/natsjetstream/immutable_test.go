@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // submit sends a spec directly to the server, and returns the server's error or "".
@@ -45,6 +46,7 @@ func (f *fixture) submit(kind, verb, name, text string) string {
 
 // Each change is tried in both directions, on the API server and on nats-server. An entry is FIELDS|VALUE|VALUE.
 func TestOnlyWhatTheServerRefusesIsImmutable(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t, 1)
 	f.serve(1, nil)
 	f.foreignStream("base")
@@ -122,6 +124,7 @@ func TestRemovingAMirrorPromotesIt(t *testing.T) {
 }
 
 func TestPromotionWaitsForTheMirror(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	stream := f.createSynced("Stream", "copy", "mirror: {name: late}")
 	f.edit(stream, "mirror: null, subjects: [copy]", "WouldDiscard", "accept-mirror-lag=late")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func (f *fixture) publish(subject string, n int) {
@@ -106,6 +107,7 @@ func TestAdoptionBlocksOnDifferingFields(t *testing.T) {
 }
 
 func TestAdviceOnImmutableFieldsCanBeFollowed(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	const memory = jetstream.MemoryStorage
 	for _, stream := range []jetstream.StreamConfig{
@@ -145,6 +147,7 @@ func TestAdviceOnImmutableFieldsCanBeFollowed(t *testing.T) {
 }
 
 func TestDriftCorrectionDiscardsNothing(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t, 1)
 	f.serve(1, nil)
 	f.connect()
@@ -198,6 +201,7 @@ func TestPredictedLossIsWhatTheServerDiscards(t *testing.T) {
 }
 
 func TestConsumerPoliciesDoNotCoverInterestMessages(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	const streamSpec = "subjects: [jobs, other], retention: Interest, adoptionPolicy: AdoptOrCreate"
 	const consumerSpec = "stream: jobs, adoptionPolicy: AdoptOrCreate"
@@ -238,6 +242,7 @@ func TestConsumerPoliciesDoNotCoverInterestMessages(t *testing.T) {
 }
 
 func TestRemovingASourceNamesTheMessagesOfItsOrigin(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	f.createSynced("Stream", "jobs", "retention: Interest")
 	archive := f.createSynced("Stream", "archive", "subjects: [archive], maxMsgs: 1, discard: New, sources: []")
@@ -267,6 +272,7 @@ func TestRemovingASourceNamesTheMessagesOfItsOrigin(t *testing.T) {
 }
 
 func TestAdoptionDoesNotMakeAConsumerExpire(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	stream := f.createSynced("Stream", "jobs", "retention: Interest")
 	f.ok(f.js.CreateConsumer(t.Context(), "jobs", jetstream.ConsumerConfig{Durable: "c"}))
@@ -284,6 +290,7 @@ func TestAdoptionDoesNotMakeAConsumerExpire(t *testing.T) {
 }
 
 func TestMemoryStreamsAreRecreatedOnRequest(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	const optIn = "storage: Memory, recreateOnLoss: true"
 	held := f.createSynced("Stream", "held", "storage: Memory")
@@ -352,6 +359,7 @@ func TestPasswordIsNeverReported(t *testing.T) {
 }
 
 func TestWithdrawnGrantStopsARunningDeletion(t *testing.T) {
+	tier.Exhaustive(t)
 	f, _, grant, ref := shareConnection(t)
 	stream := f.createSynced("Stream", "s", ref+", deletionPolicy: Delete")
 	f.inject(func(ctx context.Context, subject string, send func() ([]byte, error)) ([]byte, error) {

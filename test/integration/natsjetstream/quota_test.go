@@ -10,6 +10,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 const (
@@ -48,6 +49,7 @@ func TestFullStreamIsReported(t *testing.T) {
 }
 
 func TestFullBucketsAreReported(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	values := f.createSynced("KeyValue", "values", "maxBytes: 16Ki")
 	files := f.createSynced("ObjectStore", "files", "maxBytes: 16Ki")
@@ -63,6 +65,7 @@ func TestFullBucketsAreReported(t *testing.T) {
 }
 
 func TestFullAccountIsReportedWhateverFillsIt(t *testing.T) {
+	tier.Exhaustive(t)
 	f := serveAccounts(t, 1, map[string]any{"max_file": 64 << 10, "max_mem": 64 << 10})
 	orders := f.createSynced("Stream", "orders", "")
 	cache := f.createSynced("Stream", "cache", "storage: Memory")

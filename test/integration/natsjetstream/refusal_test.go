@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // serveAccounts starts servers with 20Gi of files and 1Gi of memory. The controller's account has the given limits.
@@ -60,6 +61,7 @@ func TestRefusalNamesWhatTheServersLack(t *testing.T) {
 }
 
 func TestRefusalNamesTheLimitOfTheAccount(t *testing.T) {
+	tier.Exhaustive(t)
 	f := serveAccounts(t, 3, map[string]any{
 		"max_file": 10 << 30, "max_mem": 64 << 20, "max_streams": 2, "max_consumers": 2, "max_ack_pending": 50,
 		"disk_max_stream_bytes": 3 << 30,
@@ -82,6 +84,7 @@ func TestRefusalNamesTheLimitOfTheAccount(t *testing.T) {
 }
 
 func TestRefusalNamesTheConflictingObject(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	f.ok(f.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "LEGACY", Subjects: []string{"old.>"}}))
 	f.createSynced("Stream", "jobs", "name: JOBS, subjects: [jobs.*], retention: WorkQueue")
@@ -99,6 +102,7 @@ func TestRefusalNamesTheConflictingObject(t *testing.T) {
 
 // Two namespaces use one account, and only one of them has its credentials.
 func TestRefusalNamesNoObjectOfAnotherNamespace(t *testing.T) {
+	tier.Exhaustive(t)
 	f, _, _, ref := shareConnection(t)
 	tenant := f.Namespace
 	f.Namespace = f.watched[0]
@@ -113,6 +117,7 @@ func TestRefusalNamesNoObjectOfAnotherNamespace(t *testing.T) {
 }
 
 func TestRefusalNamesARetainedStream(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	old := f.createSynced("Stream", "orders", "name: ORDERS, subjects: [orders.*]")
 	f.remove(old)
@@ -133,6 +138,7 @@ func TestRefusalNamesARetainedStream(t *testing.T) {
 }
 
 func TestStreamOfAnotherKubernetesClusterIsNotCalledRetained(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	f.remove(f.createSynced("Stream", "orders", "subjects: [orders.*]"))
 	config := f.stream("orders").Config

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func (f *fixture) annotate(o object, key string, value any) {
@@ -66,6 +67,7 @@ func TestReappliedResourcesTakeBackTheirObjects(t *testing.T) {
 }
 
 func TestTakingBackDiscardsNothing(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	const retained = "stream: s, deletionPolicy: Retain, recreateOnImmutableChange: true, "
 	stream := f.createSynced("Stream", "s", "")
@@ -97,6 +99,7 @@ func TestTakingBackDiscardsNothing(t *testing.T) {
 }
 
 func TestNoOtherResourceTakesAnObject(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t, 2)
 	f.serve(1, nil)
 	f.connect()
@@ -126,6 +129,7 @@ func TestNoOtherResourceTakesAnObject(t *testing.T) {
 }
 
 func TestDisplacedResourceChangesAndDeletesNothing(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	o := f.createSynced("Stream", "s", "deletionPolicy: Delete")
 	f.setMetadata("s", v1beta1.MetadataOwner, "copy") // as a copy in another Kubernetes cluster does
@@ -146,6 +150,7 @@ func TestDisplacedResourceChangesAndDeletesNothing(t *testing.T) {
 }
 
 func TestIncompleteMarkersGainTheIdentity(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t, 1)
 	f.serve(1, nil)
 	f.connect()
@@ -175,6 +180,7 @@ func TestIncompleteMarkersGainTheIdentity(t *testing.T) {
 }
 
 func TestRestoredResourceReportsAMissingStream(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	o := f.createSynced("Stream", "s", "")
 	f.publish("s", 1)

@@ -21,6 +21,7 @@ import (
 )
 
 func TestStreamThatNATSRecreatesEmptyIsALoss(t *testing.T) {
+	tier.Exhaustive(t)
 	f := newFixture(t, 1)
 	f.serve(3, nil)
 	f.connect()
@@ -144,6 +145,7 @@ func TestStreamWithoutALeaderIsNotReady(t *testing.T) {
 }
 
 func TestMirrorIsReadyOnlyWhileItsOriginAnswers(t *testing.T) {
+	tier.Exhaustive(t)
 	f := start(t)
 	dead := f.create("Stream", "copy", "mirror: {name: origin, external: {apiPrefix: $JS.typo.API}}")
 	f.foreignStream("origin")
