@@ -23,8 +23,12 @@ import (
 
 // testOptions select the tests of one run.
 type testOptions struct {
+	// tiers are the tiers to run, in order.
+	tiers []tier
 	// full enables the slow tests.
 	full bool
+	// quick asks to leave out the exhaustive tests. See isQuick.
+	quick bool
 	// compileGarage selects the test build of the newest Garage even if a prebuilt one is available.
 	compileGarage bool
 	// race enables the race detector, and selects the packages of racePackages.
@@ -63,6 +67,11 @@ func (o testOptions) isFiltered() bool {
 	return o.pattern != "" || o.system != "" || len(o.packages) > 0
 }
 
+// isQuick reports whether the run leaves out the exhaustive tests. One that selects tests, or asks for more, does not.
+func (o testOptions) isQuick() bool {
+	return o.quick && !o.isFiltered() && !o.full && !o.compileGarage
+}
+
 // settings returns the variables and flags of go test.
 func (o testOptions) settings(t tier) (env, flags []string) {
 	env = []string{"HOLDFAST_FULL=0"}
@@ -71,6 +80,11 @@ func (o testOptions) settings(t tier) (env, flags []string) {
 		// The test cache ignores variables that are read before the first test, as the model searches do.
 		env = []string{"HOLDFAST_FULL=1"}
 		flags = slices.Concat(flags, t.fullFlags, []string{"-count=1"})
+	}
+	if o.isQuick() {
+		env = append(env, "HOLDFAST_QUICK=1")
+	} else {
+		env = append(env, "HOLDFAST_QUICK=0")
 	}
 	if o.race { // which needs several times as much CPU
 		env = append(env, "CGO_ENABLED=1")
@@ -92,6 +106,7 @@ func testCommand(ctx context.Context, r *repo, args []string) error {
 	set := flag.NewFlagSet("test", flag.ContinueOnError)
 	names := set.String("tiers", "unit,integration", "comma-separated tiers to run")
 	set.BoolVar(&o.full, "full", false, "include slow tests and every server version")
+	set.BoolVar(&o.quick, "quick", false, "leave out the exhaustive tests, unless another flag selects or adds tests")
 	set.BoolVar(&o.race, "race", false, "run the tests of the controllers with the race detector")
 	set.StringVar(&o.pattern, "run", "", "run only the tests that match this pattern")
 	set.StringVar(&o.system, "system", "", "run only the tests of this system")
@@ -108,18 +123,19 @@ func testCommand(ctx context.Context, r *repo, args []string) error {
 	if err := parse(set, args); err != nil {
 		return err
 	}
-	selected, err := parseTiers(*names)
+	var err error
+	o.tiers, err = parseTiers(*names)
 	if err != nil {
 		return err
 	}
-	if err := r.checkPrerequisites(ctx, selected, o); err != nil {
+	if err := r.checkPrerequisites(ctx, o); err != nil {
 		return err
 	}
 
-	steps := progress.New(r.out, *started, 1, 1+len(selected)) // the first step has compiled this program
+	steps := progress.New(r.out, *started, 1, 1+len(o.tiers)) // the first step has compiled this program
 	defer steps.Pause()
 	log := r.path("out", "test", "tools.log")
-	return r.withLog(ctx, log, func() error { return r.runTiers(ctx, selected, o, steps) })
+	return r.withLog(ctx, log, func() error { return r.runTiers(ctx, o, steps) })
 }
 
 // bindGarage defines the flag behind the Makefile's GARAGE.
@@ -133,36 +149,34 @@ func (o *testOptions) bindGarage(set *flag.FlagSet) {
 	})
 }
 
-func (r *repo) runTiers(ctx context.Context, selected []tier, o testOptions, steps *progress.Reporter) error {
+func (r *repo) runTiers(ctx context.Context, o testOptions, steps *progress.Reporter) error {
 	// The servers are prepared beside the unit tests, because parts of either use only one core.
 	ctx, cancel := context.WithCancel(ctx)
 	var preparing sync.WaitGroup
 	defer preparing.Wait()
 	defer cancel()
 	programs := sync.OnceValues(func() ([]string, error) { return r.integrationEnv(ctx, r.selectServers(o)) })
-	if slices.ContainsFunc(selected, func(t tier) bool { return t.name == "integration" }) {
+	if slices.ContainsFunc(o.tiers, func(t tier) bool { return t.name == "integration" }) {
 		r.box.SuggestConda(r.out)
 		preparing.Go(func() { _, _ = programs() }) // runTier reports the error
 	}
 
 	var results []result
-	for _, t := range selected {
+	var leftOut []testID
+	for _, t := range o.tiers {
 		steps.Step("compiling and running the " + t.name + " tests")
 		res, err := r.runTier(ctx, t, o, programs)
 		if err != nil {
 			return fmt.Errorf("%s tests: %w", t.name, err)
 		}
-		if r.selectServers(o).testGarage { // no test has a reason to be left out
-			res.tally.skipped = append(res.tally.skipped, res.tally.needTestGarage...)
+		if r.selectServers(o).testGarage && !o.isQuick() { // no test has a reason to be left out
+			res.tally.skipped = append(res.tally.skipped, res.tally.leftOut...)
 		}
+		leftOut = append(leftOut, res.tally.leftOut...)
 		if t.name == "integration" && !o.isFiltered() {
-			if err := r.recordLeftOut(res.tally.needTestGarage); err != nil {
+			if err := r.recordLeftOut(leftOut); err != nil {
 				return err
 			}
-		}
-		// A package with tests in two tiers runs its unit tests again. Count them once.
-		for _, earlier := range results {
-			res.tally.subtract(earlier.tally)
 		}
 		results = append(results, res)
 	}
@@ -172,12 +186,12 @@ func (r *repo) runTiers(ctx context.Context, selected []tier, o testOptions, ste
 }
 
 // checkPrerequisites reports everything the run lacks before anything is compiled.
-func (r *repo) checkPrerequisites(ctx context.Context, selected []tier, o testOptions) error {
+func (r *repo) checkPrerequisites(ctx context.Context, o testOptions) error {
 	if err := checkSystem(o.system); err != nil {
 		return err
 	}
 	var problems []error
-	for _, t := range selected {
+	for _, t := range o.tiers {
 		switch {
 		case t.name == "integration":
 			problems = append(problems, r.checkIntegration(ctx, r.selectServers(o)))
@@ -210,8 +224,7 @@ func (r *repo) runTier(ctx context.Context, t tier, o testOptions, programs func
 	start := time.Now()
 
 	for _, module := range modules {
-		packages, err := r.testPackages(ctx, module, t, o.system)
-		packages = slices.DeleteFunc(packages, o.omits)
+		packages, err := r.selectPackages(ctx, module, t, o)
 		if err == nil && len(packages) > 0 {
 			// An e2e test may have to compile its tools first, hence the long timeout.
 			args := slices.Concat([]string{"-tags=" + t.tag, "-run=" + o.pattern, "-timeout=90m"}, flags, packages)
@@ -316,9 +329,9 @@ func (r *repo) report(results []result, filtered bool) error {
 		r.printf("%s:\n  %s", id, strings.Join(all.messages[id], "\n  "))
 		problems = append(problems, fmt.Errorf("failed: %s", id))
 	}
-	if leftOut := len(all.needTestGarage); leftOut > 0 {
-		r.printf("Left out %d tests that need a newer or patched Garage. To compile it and run them: "+
-			"make test-left-out", leftOut)
+	if leftOut := len(all.leftOut); leftOut > 0 {
+		r.printf("Left out %d tests that are exhaustive, or need a newer or patched Garage. "+
+			"To compile it and run them: make test-left-out", leftOut)
 	}
 	passed := len(all.passed)
 	failed := len(all.failed) + len(all.skipped)

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // A lab is a standalone server.
@@ -134,8 +135,8 @@ func (l *lab) decoded() (all []byte, compressed int) {
 }
 
 func TestEveryFlippedBitIsReportedOrHarmless(t *testing.T) {
-	for entry := range strings.SplitSeq(os.Getenv("HOLDFAST_NATS_SERVERS"), ",") {
-		version, program, _ := strings.Cut(entry, "=")
+	tier.Exhaustive(t)
+	for version, program := range realnats.Programs(t) {
 		for _, cipher := range []string{"", "chacha", "aes"} {
 			for _, compression := range []jetstream.StoreCompression{jetstream.NoCompression, jetstream.S2Compression} {
 				t.Run(fmt.Sprint(version, " ", cipher, " ", compression), func(t *testing.T) {
