@@ -13,11 +13,11 @@ import (
 // Reaches reports whether the files of a stopped server have the stream up to the sequence, which may be 0. A deleted
 // message counts, because the server keeps a record of a stream's end. If they do, it usually reads only one block.
 func (s Store) Reaches(ctx context.Context, id StreamID, sequence uint64) (bool, error) {
-	lacks := func(name string) bool {
-		_, err := os.Stat(s.streamFile(id, name))
-		return errors.Is(err, fs.ErrNotExist)
+	isAtMost := func(name string, size int64) bool {
+		info, err := os.Stat(s.streamFile(id, name))
+		return errors.Is(err, fs.ErrNotExist) || (err == nil && info.Size() <= size)
 	}
-	if lacks("meta.inf") || lacks("meta.sum") {
+	if isAtMost("meta.inf", 0) || isAtMost("meta.sum", 0) {
 		return false, nil
 	}
 	key, err := s.readKey(id, "meta.key", id.Name)
@@ -30,13 +30,14 @@ func (s Store) Reaches(ctx context.Context, id StreamID, sequence uint64) (bool,
 	}
 
 	// The server writes an index when it stops. Without one, it would take missing blocks for deleted messages.
+	run := &scan{Store: s, onProgress: func(Progress) {}}
+	latest := run.readIndex(ctx, id, key)
+	lacksIndex := latest.last == 0 && isAtMost("msgs/"+indexFile, maxIndex)
 	hasGap := len(numbers) > 0 && slices.Max(numbers)-slices.Min(numbers) >= len(numbers)
-	if hasGap && lacks("msgs/"+indexFile) {
+	if hasGap && lacksIndex {
 		return false, nil
 	}
 
-	run := &scan{Store: s, onProgress: func(Progress) {}}
-	latest := run.readIndex(ctx, id, key)
 	exists := func(number int) bool {
 		_, found := slices.BinarySearch(numbers, number)
 		return found

@@ -4,17 +4,17 @@ package scrub
 
 import (
 	"os"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
 func TestFilesReachExactlyTheLastSequence(t *testing.T) {
-	for entry := range strings.SplitSeq(os.Getenv("HOLDFAST_NATS_SERVERS"), ",") {
-		version, program, _ := strings.Cut(entry, "=")
+	for version, program := range realnats.Programs(t) {
 		for name, tc := range map[string]struct {
 			cipher   string
 			isKilled bool
@@ -54,10 +54,14 @@ func TestFilesReachExactlyTheLastSequence(t *testing.T) {
 
 func TestInterruptedCopyDoesNotReachTheLastSequence(t *testing.T) {
 	const count = 500 // three blocks
-	for entry := range strings.SplitSeq(os.Getenv("HOLDFAST_NATS_SERVERS"), ",") {
-		version, program, _ := strings.Cut(entry, "=")
-		for _, missing := range [][]string{{"meta.sum"}, {"msgs/2.blk", "msgs/" + indexFile}} {
-			t.Run(version+" "+missing[0], func(t *testing.T) {
+	for version, program := range realnats.Programs(t) {
+		for name, files := range map[string]struct{ missing, empty []string }{
+			"no checksum":    {missing: []string{"meta.sum"}},
+			"empty checksum": {empty: []string{"meta.sum"}},
+			"no index":       {missing: []string{"msgs/2.blk", "msgs/" + indexFile}},
+			"empty index":    {missing: []string{"msgs/2.blk"}, empty: []string{"msgs/" + indexFile}},
+		} {
+			t.Run(version+" "+name, func(t *testing.T) {
 				id := StreamID{Account: "$G", Name: "LONG"}
 				l := start(t, program, "")
 				l.create(jetstream.StreamConfig{Name: id.Name})
@@ -68,7 +72,10 @@ func TestInterruptedCopyDoesNotReachTheLastSequence(t *testing.T) {
 				l.Expect(l.store.streamFile(id, "msgs/3.blk")).To(gomega.BeAnExistingFile())
 				l.Expect(l.store.Reaches(t.Context(), id, count)).To(gomega.BeTrue())
 
-				for _, name := range missing {
+				for _, name := range files.empty {
+					l.ok(nil, os.Truncate(l.store.streamFile(id, name), 0))
+				}
+				for _, name := range files.missing {
 					l.ok(nil, os.Remove(l.store.streamFile(id, name)))
 				}
 

@@ -28,7 +28,7 @@ type directory struct {
 // readDirectories returns the directories of the nodes' existing PVCs, as far as their PersistentVolumes show them.
 func readDirectories(ctx context.Context, live client.Reader, snap observe.Snapshot) ([]directory, error) {
 	var found []directory
-	for _, node := range snap.Nodes {
+	for _, node := range snap.WithoutLost().Nodes {
 		for _, claim := range lists.Filter(snap.Rendered[node.Name()].PVCs, func(c render.PVC) bool { return c.Existing }) {
 			var pvc corev1.PersistentVolumeClaim
 			var volume corev1.PersistentVolume
