@@ -104,7 +104,7 @@ var statuses = map[string]map[string]metav1.ConditionStatus{
 		recordformat.Gate.Reason:                 metav1.ConditionFalse,
 		v1beta1.ReasonWaitingForMembers:          metav1.ConditionTrue,
 		v1beta1.ReasonEncryptionKeyChanged:       metav1.ConditionFalse,
-		"WaitingForPVCs":                         metav1.ConditionFalse,
+		v1beta1.ReasonWaitingForPVCs:             metav1.ConditionFalse,
 		v1beta1.ReasonOwnMetaGroup:               metav1.ConditionFalse,
 		v1beta1.ReasonAccountInUse:               metav1.ConditionFalse,
 		v1beta1.ReasonAccountsNotLoaded:          metav1.ConditionFalse,

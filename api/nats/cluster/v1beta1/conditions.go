@@ -154,6 +154,8 @@ const (
 	ReasonRollingRestart = "RollingRestart"
 	// ReasonReloadPending (True) means that some servers have not reloaded the new configuration yet.
 	ReasonReloadPending = "ReloadPending"
+	// ReasonWaitingForPVCs (False) means that a stopped server's PVC was deleted, and no new one is adopted yet.
+	ReasonWaitingForPVCs = "WaitingForPVCs"
 	// ReasonExpansionBlocked (False) means that Kubernetes or the storage driver refuses to expand a PVC.
 	ReasonExpansionBlocked = "ExpansionBlocked"
 	// ReasonExpandingVolumes (True) means that some PVCs do not have the requested capacity yet.

@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/support/must"
@@ -34,7 +35,7 @@ func TestTwoNodesOnOneDirectoryAreRefused(t *testing.T) {
 		"CSI":                {a: "csi: {volumeHandle: a}", b: "csi: {volumeHandle: b}"},
 	} {
 		live := fake.NewClientBuilder()
-		snap := observe.Snapshot{Rendered: map[string]render.Node{
+		snap := observe.Snapshot{Cluster: &v1beta2.GarageCluster{}, Rendered: map[string]render.Node{
 			"a": {PVCs: []render.PVC{{Name: "a", Existing: true, SubPath: "data"}}},
 			"b": {PVCs: []render.PVC{{Name: "b", Existing: true, SubPath: c.subPathOfB + "/data"}}},
 		}}

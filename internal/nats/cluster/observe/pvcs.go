@@ -128,7 +128,7 @@ func (s Server) HasRecordedPVC(cluster *v1beta1.NatsCluster) bool {
 }
 
 // gateProvided waits for the user to recreate, fill and adopt the PVC of a server that is scaled to zero.
-var gateProvided = wait.Gate{Name: "PVCsProvided", Reason: "WaitingForPVCs"}
+var gateProvided = wait.Gate{Name: "PVCsProvided", Reason: v1beta1.ReasonWaitingForPVCs}
 
 // CheckPVCProvided blocks the start of a server that is scaled to zero, from the deletion of its PVC until the adoption
 // of the next. Only the user knows when a copy has ended.
