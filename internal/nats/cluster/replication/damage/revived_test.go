@@ -42,6 +42,7 @@ func TestMessagesThatALossRevivesAreNotLostElsewhere(t *testing.T) {
 		"overwritten values":            {rules: bucket(1), removed: middle, want: onlyB},
 		"values under a former history": {former: excuse.Former{PerSubject: 1, Until: 30}, removed: middle, want: onlyB},
 		"values after a former history": {former: excuse.Former{PerSubject: 1, Until: 29}, removed: middle, want: everyone},
+		"a gap before another edit":     {former: excuse.Former{Until: 30}, removed: middle, want: everyone},
 		"a lost block of a bucket":      {rules: bucket(1), removed: middle, isErased: true, want: everyone},
 		"a gap that no limit leaves":    {rules: replicas.Rules{MaxMessages: 90}, removed: middle, want: everyone},
 	} {
@@ -74,6 +75,18 @@ func TestHoleThatABucketHasCopiedIsLost(t *testing.T) {
 	lost := replicas.Evidence{Group: snap.Settled.Replicas[orders], Scans: scans}.Lost("a")
 
 	gomega.NewWithT(t).Expect(lost).To(gomega.Equal(seqset.Between(51, 70)))
+}
+
+func TestPeerWithAllItsRecordsHasRevivedNothing(t *testing.T) {
+	all := seqset.Between(1, 100)
+	hole := seqset.Between(51, 70)
+	own := scrub.Sequences{Held: all, Readable: all.Without(hole)}
+	peer := scrub.Sequences{Held: all, Readable: all.Without(seqset.Between(21, 30))}
+	snap, scans := withFiles(bucket(1), excuse.Former{}, own, peer, peer)
+
+	lost := replicas.Evidence{Group: snap.Settled.Replicas[orders], Scans: scans}.Lost("a")
+
+	gomega.NewWithT(t).Expect(lost).To(gomega.Equal(hole))
 }
 
 // withFiles returns the counts and scans of idle replicas that end at 100.
