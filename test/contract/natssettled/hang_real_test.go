@@ -17,10 +17,12 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// This pins a defect of nats-server. See "Defects of nats-server" in docs/reference/nats-limits.md.
+// This pins a defect of nats-server. See "Defects before nats-server 2.15.4" in docs/reference/nats-limits.md.
 func TestLimitPerSubjectHangsAfterTheNewestMessageIsRemoved(t *testing.T) {
 	tier.FullOnly(t)
 	const newest = 3
+	_, oldest := realnats.Oldest(t)
+	t.Setenv(realnats.ProgramVariable, oldest)
 
 	for name, test := range map[string]struct {
 		retention jetstream.RetentionPolicy

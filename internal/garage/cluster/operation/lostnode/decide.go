@@ -86,7 +86,7 @@ const (
 	ReleasePVCs Kind = "ReleasePVCs"
 	// ResetDataLayout starts the Pod that lets Garage accept an empty data directory.
 	ResetDataLayout Kind = "ResetDataLayout"
-	// StopForReset stops a node whose volumes only one Pod can mount, until the Pod of ResetDataLayout has ended.
+	// StopForReset stops a node that is not in a pool, until the Pod of ResetDataLayout has ended.
 	StopForReset Kind = "StopForReset"
 	// Finish removes the accept-data-volume-loss annotation.
 	Finish Kind = "Finish"
