@@ -62,6 +62,32 @@ func TestDelayedWritesAreLostOnlyIfTheyNeverAppear(t *testing.T) {
 	l.Expect(report.Outlines).To(gomega.ConsistOf(gomega.HaveField("Unrecorded", gomega.BeEmpty())))
 }
 
+// The server removes a block with its last message, and keeps only a deletion record of the stream's last sequence.
+func TestIdleStreamWithADeletedEndNeedsNoIndex(t *testing.T) {
+	l := start(t, os.Getenv(realnats.ProgramVariable), "")
+	stream := l.create(jetstream.StreamConfig{Name: "S"})
+	for i := range 500 {
+		l.publish("S", i)
+	}
+	for range 500 {
+		l.publish("S", 500)
+	}
+	l.ok(nil, stream.Purge(t.Context(), jetstream.WithPurgeSubject("S.500")))
+	for range 10 {
+		l.ok(nil, stream.DeleteMsg(t.Context(), l.publish("S", 500)))
+	}
+
+	id := StreamID{Account: "$G", Name: "S"}
+	state, _ := l.stop()
+	state.Streams[id].Config.Replicas = 3
+	l.ok(nil, os.Remove(l.store.streamFile(id, "msgs/"+indexFile)))
+
+	l.Expect(l.scan(Request{}).Streams).To(gomega.BeEmpty())
+
+	l.ok(nil, os.Remove(l.store.streamFile(id, "msgs/3.blk")))
+	l.Expect(l.scan(Request{}).Streams).To(gomega.ConsistOf(gomega.HaveField("Damage", gomega.HavePrefix("no record"))))
+}
+
 func TestMarkerOfALostOnlyBlockIsNoDeletion(t *testing.T) {
 	l := start(t, os.Getenv(realnats.ProgramVariable), "")
 	l.create(jetstream.StreamConfig{Name: "S"})

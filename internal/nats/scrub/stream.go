@@ -314,7 +314,13 @@ func (r *replica) unwritten() seqset.Set {
 	if !delaysWrites || r.inHole {
 		return nil
 	}
-	return seqset.Between(r.reached+1, r.before.State.LastSeq)
+
+	// Records are written in order, so that of a deletion shows that all earlier messages were written.
+	written := r.reached
+	if deleted := r.deleted.Set().Within(written, r.before.State.LastSeq); len(deleted) > 0 {
+		written = deleted[len(deleted)-1].Last
+	}
+	return seqset.Between(written+1, r.before.State.LastSeq)
 }
 
 // lasting returns how many messages certainly existed in both states.
