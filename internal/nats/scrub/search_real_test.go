@@ -84,6 +84,19 @@ func TestIdleStreamWithADeletedEndNeedsNoIndex(t *testing.T) {
 
 	l.Expect(l.scan(Request{}).Streams).To(gomega.BeEmpty())
 
+	beUnverified := gomega.ConsistOf(gomega.HaveField("Unverified", gomega.ContainSubstring("no index")))
+	idle := state.Streams[id]
+	delayed := idle
+	delayed.State.LastSeq++
+	delayed.State.Messages++
+	state.Streams[id] = delayed
+	l.Expect(l.scan(Request{}).Streams).To(beUnverified, "with a delayed write")
+
+	state.Streams[id] = idle
+	idle.Config.MaxMsgsPer = 1
+	l.Expect(l.scan(Request{}).Streams).To(beUnverified, "with a limit per subject")
+
+	idle.Config.MaxMsgsPer = 0
 	l.ok(nil, os.Remove(l.store.streamFile(id, "msgs/3.blk")))
 	l.Expect(l.scan(Request{}).Streams).To(gomega.ConsistOf(gomega.HaveField("Damage", gomega.HavePrefix("no record"))))
 }

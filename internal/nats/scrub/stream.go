@@ -35,6 +35,8 @@ type replica struct {
 	visit func(excuse.Message)
 
 	held, deleted, skipped seqset.Builder
+	// lastDeleted is the highest sequence with a deletion record, among those that existed before the read.
+	lastDeleted uint64
 	// latest is the highest sequence of a message so far. inHole is true if corrupt bytes have followed it.
 	latest uint64
 	inHole bool
@@ -274,6 +276,9 @@ func (r *replica) addBlock(number int, records []record) {
 			r.skipped.Add(found.sequence, found.sequence)
 		case tombstone:
 			r.deleted.Add(found.sequence, found.sequence)
+			if found.sequence <= r.before.State.LastSeq {
+				r.lastDeleted = max(r.lastDeleted, found.sequence)
+			}
 		case oddMessage:
 			r.odd.Add(found.sequence, found.sequence)
 			r.addMessage(found)
@@ -314,13 +319,16 @@ func (r *replica) unwritten() seqset.Set {
 	if !delaysWrites || r.inHole {
 		return nil
 	}
+	return seqset.Between(r.written()+1, r.before.State.LastSeq)
+}
 
-	// Records are written in order, so that of a deletion shows that all earlier messages were written.
-	written := r.reached
-	if deleted := r.deleted.Set().Within(written, r.before.State.LastSeq); len(deleted) > 0 {
-		written = deleted[len(deleted)-1].Last
+// written returns the sequence up to which no write is delayed. Records are written in order, so that of a deletion
+// counts. Under a limit per subject it does not, because old values can make up the count of a lost last block.
+func (r *replica) written() uint64 {
+	if r.census.limit > 0 {
+		return r.reached
 	}
-	return seqset.Between(written+1, r.before.State.LastSeq)
+	return max(r.reached, r.lastDeleted)
 }
 
 // lasting returns how many messages certainly existed in both states.
@@ -342,7 +350,7 @@ func (r *replica) result(after monitorapi.StreamState) Stream {
 
 	unwritten := r.unwritten().Within(first, last).Without(gone)
 	if len(unwritten) > 0 {
-		found.Last = r.reached
+		found.Last = r.written()
 	}
 
 	expected := lasting(r.before.State, after)
