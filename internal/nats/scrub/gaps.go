@@ -9,8 +9,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
 )
 
-// A missing or truncated file leaves a gap between two blocks. So does the compaction of deleted messages, and the
-// count of a busy stream cannot tell them apart. An index from after the read can: it lists only the lost messages.
+// A missing or truncated file leaves a gap between two blocks. So does the compaction of deleted messages, and a
+// count cannot tell them apart: the stream may be busy, or old values may stand in for their lost successors.
+// An index from after the read can: it lists only the lost messages.
 
 const (
 	// maxIndexedGaps is the number of deleted sequences above which the server no longer writes a stream's index.
@@ -76,20 +77,13 @@ func (r *replica) doubt(result Stream, server Server) doubt {
 	}
 
 	before := r.before.State
-	addsUp := r.addsUp(after.State)
-	unwritten := r.unwritten()
-	isExact := result.Sequences != nil && result.Sequences.Readable.Count() == before.Messages
-	if addsUp && isExact && len(unwritten) == 0 && !hasDeletions(before, after.State) {
-		return doubt{result: result}
-	}
-
 	gaps := r.seams.Set().Union(seqset.Between(r.reached+1, before.LastSeq))
 	return doubt{
 		result:    result,
 		gaps:      gaps.Within(after.State.FirstSeq, before.LastSeq).Without(r.deleted.Set()).Without(r.index.absent),
 		after:     after.State,
-		addsUp:    addsUp,
-		unwritten: unwritten,
+		addsUp:    r.addsUp(after.State),
+		unwritten: r.unwritten(),
 		block:     r.block,
 	}
 }

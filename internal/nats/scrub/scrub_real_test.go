@@ -281,6 +281,49 @@ func TestMissingFileOfABusyBucketIsReported(t *testing.T) {
 	l.Expect(scan(time.Hour)).To(gomega.ConsistOf(gomega.HaveField("Damage", gomega.HavePrefix("no record of"))))
 }
 
+func TestOldValuesDoNotHideAMissingFile(t *testing.T) {
+	t.Run("limit per subject", func(t *testing.T) {
+		l := start(t, os.Getenv(realnats.ProgramVariable), "")
+		l.create(jetstream.StreamConfig{Name: "S", MaxMsgsPerSubject: 1})
+		l.expectLostOverwritesReported(nil)
+	})
+	t.Run("rollup", func(t *testing.T) {
+		l := start(t, os.Getenv(realnats.ProgramVariable), "")
+		l.create(jetstream.StreamConfig{Name: "S", AllowRollup: true})
+		l.expectLostOverwritesReported(nats.Header{jetstream.MsgRollup: {jetstream.MsgRollupSubject}})
+	})
+}
+
+func (l *lab) expectLostOverwritesReported(header nats.Header) {
+	for _, key := range "abc" + "def" + "ghi" + "beh" + "j" { // three to a block
+		m := &nats.Msg{Subject: "S." + string(key), Header: header, Data: make([]byte, 10_000)}
+		l.ok(l.js.PublishMsg(l.tb.Context(), m))
+	}
+	state, blocks := l.stop()
+
+	// The index appears only after the files have been read.
+	path := filepath.Join(filepath.Dir(blocks[0]), indexFile)
+	written := l.read(path)
+	l.store.IndexInterval = time.Hour
+	scan := func() []Stream {
+		l.ok(nil, os.Remove(path))
+		queries := 0
+		l.store.Query = func(context.Context) (Server, error) {
+			queries++
+			if queries > 1 {
+				return *state, os.WriteFile(path, written, 0o600)
+			}
+			return *state, nil
+		}
+		return l.scan(Request{}).Streams
+	}
+
+	l.Expect(scan()).To(gomega.BeEmpty())
+
+	l.ok(nil, os.Remove(blocks[3]))
+	l.Expect(scan()).To(gomega.ConsistOf(gomega.HaveField("Damage", gomega.HaveSuffix("(sequence 10-12)"))))
+}
+
 func TestTrimmedStreamHasEveryReadableMessage(t *testing.T) {
 	for _, compression := range []jetstream.StoreCompression{jetstream.NoCompression, jetstream.S2Compression} {
 		l := start(t, os.Getenv(realnats.ProgramVariable), "")
