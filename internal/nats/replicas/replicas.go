@@ -9,6 +9,7 @@
 package replicas
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -211,6 +212,18 @@ func (g Group) On(server string) Replica {
 		}
 	}
 	return Replica{}
+}
+
+// AbsentUpTo returns the sequence up to which no replica has a message after the end of the server's. It is no higher
+// than that end if the counters cannot tell.
+func (g Group) AbsentUpTo(server string) uint64 {
+	limit := uint64(math.MaxUint64)
+	for _, r := range g.Replicas {
+		if r.Samples == 0 || (r.Messages.Max > 0 && r.Last.Max > g.On(server).Last.Min) {
+			limit = min(limit, excess(r.First.Min, 1))
+		}
+	}
+	return limit
 }
 
 // Agrees reports whether every replica was compared, and none differs.

@@ -2,6 +2,7 @@ package replicas
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -146,6 +147,25 @@ func TestProtectedServers(t *testing.T) {
 			if removal != strings.Contains(tc.removal, server) || restart != strings.Contains(tc.restart, server) {
 				t.Errorf("%+v: %s has a blocked removal: %t, and restart: %t", tc, server, removal, restart)
 			}
+		}
+	}
+}
+
+func TestAbsentUpTo(t *testing.T) {
+	for name, test := range map[string]struct {
+		peer Contents
+		want uint64
+	}{
+		"the same":              {peer: Sample(1, 3, 3), want: math.MaxUint64},
+		"empty, but ends later": {peer: Sample(10, 9, 0), want: math.MaxUint64},
+		"one more":              {peer: Sample(1, 4, 4), want: 0},
+		"only a later one":      {peer: Sample(8, 8, 1), want: 7},
+		"no counters":           {want: 0},
+	} {
+		g := Group{Replicas: []Replica{{Server: "a", Contents: Sample(1, 3, 3)}, {Server: "b", Contents: test.peer}}}
+
+		if got := g.AbsentUpTo("a"); got != test.want {
+			t.Errorf("%s: got %d, want %d", name, got, test.want)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // Reaches reports whether the files of a stopped server have the stream up to the sequence, which may be 0. A deleted
-// message counts, because the server keeps a record of a stream's end. If they do, it usually reads only one block.
+// message counts, because the server keeps a record of a stream's end. It usually reads only one block.
 func (s Store) Reaches(ctx context.Context, id StreamID, sequence uint64) (bool, error) {
 	isAtMost := func(name string, size int64) bool {
 		info, err := os.Stat(s.streamFile(id, name))
@@ -48,7 +48,12 @@ func (s Store) Reaches(ctx context.Context, id StreamID, sequence uint64) (bool,
 	case sequence == 0 || latest.absent.Has(sequence):
 		return true, nil
 	}
+	return s.hasRecordFrom(ctx, id, numbers, sequence)
+}
 
+// hasRecordFrom reports whether the blocks have a record of the sequence, or of a later one.
+func (s Store) hasRecordFrom(ctx context.Context, id StreamID, numbers []int, sequence uint64) (bool, error) {
+	run := &scan{Store: s, onProgress: func(Progress) {}}
 	for _, number := range slices.Backward(numbers) {
 		records, err := run.readBlock(ctx, id, number)
 		if err != nil {
@@ -56,6 +61,9 @@ func (s Store) Reaches(ctx context.Context, id StreamID, sequence uint64) (bool,
 		}
 		if slices.ContainsFunc(records, func(r record) bool { return r.sequence >= sequence }) {
 			return true, nil
+		}
+		if slices.ContainsFunc(records, func(r record) bool { return r.kind == message }) { // earlier ones are lower
+			break
 		}
 	}
 	return false, nil

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
 )
 
-// A Cut is the change of one file that Trim asks for.
+// A Cut is the change of one file that Trim or Advance asks for.
 type Cut struct {
 	Path string
 	// Old has the contents of a block with corrupt records. If New is empty, the file is removed.

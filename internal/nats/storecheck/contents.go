@@ -29,15 +29,13 @@ type Contents map[string]map[string]uint64
 // compareContents returns CompleteRecord or PartialRecord, or "" if there are no Contents in file or the store is
 // unreadable. Only the files of a stopped server can show this: NATS creates a missing stream again, and gives the
 // missing sequences to new messages.
-func compareContents(ctx context.Context, file, dir, keyFile string) string {
+func compareContents(ctx context.Context, file string, store scrub.Store) string {
 	var expected Contents
 	text, _ := os.ReadFile(file) // it exists only while a volume may be exchanged
 	if err := json.Unmarshal(text, &expected); err != nil {
 		return ""
 	}
 
-	settings, _ := os.ReadFile(keyFile) // it exists only with encryption
-	store := scrub.Store{Dir: dir, Keys: scrub.ParseKeys(settings)}
 	result := CompleteRecord
 	for account, streams := range expected {
 		for name, last := range streams {

@@ -72,12 +72,15 @@ func (r Request) paths(system string) (paths []string, err error) {
 		names = append(names, consumer[:]...)
 		paths = append(paths, filepath.Join("jetstream", consumer[0], "streams", consumer[1], "obs", consumer[2]))
 	}
+	return paths, checkNames(names...)
+}
 
+func checkNames(names ...string) error {
 	isInvalid := func(name string) bool { return !filepath.IsLocal(name) || name == "." || filepath.Base(name) != name }
 	if slices.ContainsFunc(names, isInvalid) {
-		return nil, errors.New("it has a name that is not that of a directory")
+		return errors.New("it has a name that is not that of a directory")
 	}
-	return paths, nil
+	return nil
 }
 
 // repair ends any suspension in the store directory, and carries out and returns the request in file, if any.

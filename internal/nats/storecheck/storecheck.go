@@ -1,7 +1,7 @@
 // Package storecheck keeps a clustered nats-server from starting on a JetStream directory whose streams it would
 // delete. It runs in an init container, because a PVC does not show what is on its volume. It also gives
 // each disk an ID, binds the Pod to that disk, compares a copy with what the server had stored, and moves the accounts
-// of the Helm chart and the files of a repair.
+// of the Helm chart and the files of a repair. On request, it advances a deadlocked stream.
 //
 // nats-server stores the meta group under the name of the system account. If that directory is missing, it founds an
 // empty group, and deletes each stream that it loads as an orphan.
@@ -19,6 +19,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
 )
 
 const (
@@ -133,9 +135,13 @@ func Check(ctx context.Context, root, configFile string) error {
 		return err
 	}
 
+	settings, _ := os.ReadFile(filepath.Join(root, KeyDir, KeyFile)) // it exists only with encryption
+	streams := scrub.Store{Dir: store, Keys: scrub.ParseKeys(settings)}
+	advanceAll(ctx, filepath.Join(configDir, AdvanceKey), streams, system)
+
 	receipt := fmt.Appendln(nil, sizeOf(filepath.Join(dir, AsideDir)), request.Receipt(), Extended, "disk="+disk)
 	if disk != "" && isUsed {
-		result := compareContents(ctx, filepath.Join(configDir, ContentsKey), store, filepath.Join(root, KeyDir, KeyFile))
+		result := compareContents(ctx, filepath.Join(configDir, ContentsKey), streams)
 		receipt = fmt.Appendln(receipt, UsedRecord+result)
 	}
 

@@ -84,7 +84,7 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 		waits = append(waits, of(opHealth, r.snapshot().Quorum().Check(r.snapshot().Known().Names()...))...)
 	}
 	waits = append(waits, of(opHealth, refusals(r)...)...)
-	waits = append(waits, of(opHealth, checkConsumersLoaded(r))...)
+	waits = append(waits, of(opHealth, checkConsumersLoaded(r), checkElectable(r))...)
 	waits = withCauses(waits, slices.Concat(r.DeadNodes, awaitedPVCs(r)))
 	waits = withRecovery(r, waits)
 	previous := shareClock(r.Cluster.Status.Waits, waits)

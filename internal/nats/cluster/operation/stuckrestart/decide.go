@@ -69,7 +69,7 @@ func Decide(snap observe.Snapshot, volumes Volumes) string {
 
 	for _, server := range servers {
 		helps := mayLoadStreams(snap, server, volumes) || mayWriteAgain(snap, server, volumes) ||
-			awaitsDiskID(snap, server)
+			awaitsDiskID(snap, server) || len(snap.Advanceable(server)) > 0
 		if helps && !hadRestart(server) && keepsData(snap, server) {
 			return server.Name
 		}

@@ -46,6 +46,10 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) outcome.Outcome {
 		}
 	}
 
+	if err := a.writeAdvances(ctx, snap); err != nil {
+		return step.Fail(snap.Cluster, err)
+	}
+
 	volumes := a.measure(ctx, snap)
 	name := Decide(snap, volumes)
 	if name == "" {
@@ -123,6 +127,10 @@ func restart(ctx context.Context, env step.Env, snap observe.Snapshot, server ob
 
 	if awaitsDiskID(snap, server) {
 		return deletePod(ctx, env, snap, server.Name, changedDisk)
+	}
+	if streams := snap.Advanceable(server); len(streams) > 0 {
+		return deletePod(ctx, env, snap, server.Name,
+			"the replicas of "+snap.Settled.Replicas[streams[0]].Title+" wait for messages that none of them has")
 	}
 	return deletePod(ctx, env, snap, server.Name, "it reports: "+snap.Settled.Servers[server.Name].Health.Problem)
 }

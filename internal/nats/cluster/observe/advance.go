@@ -1,0 +1,29 @@
+package observe
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
+)
+
+// Advances returns the requests in the server's ConfigMap to advance a deadlocked stream.
+func (s Server) Advances() (requests []storecheck.Advance) {
+	if s.ConfigMap != nil {
+		_ = json.Unmarshal(s.ConfigMap.BinaryData[storecheck.AdvanceKey], &requests) // the key is usually absent
+	}
+	return requests
+}
+
+// Advanceable returns the deadlocked streams that the server's next Pod is asked to advance.
+func (s Snapshot) Advanceable(server Server) []settled.Group {
+	requests := server.Advances()
+	return lists.Filter(s.Settled.Deadlocked(server.Name), func(id settled.Group) bool {
+		g := s.Settled.Replicas[id]
+		return slices.ContainsFunc(requests, func(a storecheck.Advance) bool {
+			return a.RaftGroup == g.RaftGroup && a.Last == g.On(server.Name).Last.Max
+		})
+	})
+}
