@@ -78,7 +78,7 @@ func (r *replica) doubt(result Stream, server Server) doubt {
 
 	before := r.before.State
 	gaps := r.seams.Set().Union(seqset.Between(r.reached+1, before.LastSeq))
-	return doubt{
+	d := doubt{
 		result:    result,
 		gaps:      gaps.Within(after.State.FirstSeq, before.LastSeq).Without(r.deleted.Set()).Without(r.index.absent),
 		after:     after.State,
@@ -86,6 +86,14 @@ func (r *replica) doubt(result Stream, server Server) doubt {
 		unwritten: r.unwritten(),
 		block:     r.block,
 	}
+
+	// An exact count suffices if the index is newer than the gaps, and so knows what their messages had replaced.
+	isExact := result.Sequences != nil && result.Sequences.Readable.Count() == before.Messages
+	isCovered := len(d.gaps.Within(r.index.last+1, before.LastSeq)) == 0
+	if d.addsUp && isExact && isCovered && len(d.unwritten) == 0 && !hasDeletions(before, after.State) {
+		return doubt{result: result}
+	}
+	return d
 }
 
 // addsUp reports whether the files have as many messages as the server counts. Without a limit per subject, result has
