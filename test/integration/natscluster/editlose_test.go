@@ -112,9 +112,20 @@ func (l *disks) runTrial(ctx context.Context, s *trial, isDown *atomic.Bool) err
 
 	var surge sync.WaitGroup
 	surge.Go(func() { s.publish(ctx, surgeSize, time.Millisecond) })
+
+	// The server itself loses messages otherwise. See TestLoweringTheLimitPerSubjectDuringWritesRemovesTheLastValues.
+	pauseIfLowering := func() {
+		before, after := s.before.MaxMsgsPerSubject, s.after.MaxMsgsPerSubject
+		if after > 0 && (before == 0 || after < before) {
+			surge.Wait()
+			<-time.After(applyDelay)
+		}
+	}
+	pauseIfLowering()
 	err := s.applyEdit(ctx)
 	surge.Wait()
 	s.editedAt = time.Now()
+	pauseIfLowering()
 
 	publishUntil(s.dropIn)
 	if err == nil && s.victim != "" && s.victim != restartedServer {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -198,6 +199,31 @@ func TestPredictedLossIsWhatTheServerDiscards(t *testing.T) {
 	}
 
 	f.Expect(f.notes()).NotTo(gomega.ContainSubstring("of stream s0"))
+}
+
+func TestLimitPerSubjectIsLoweredOnlyWhileIdle(t *testing.T) {
+	tier.Exhaustive(t)
+	f := start(t)
+	o := f.createSynced("Stream", "s", "subjects: [a], maxMsgsPerSubject: 5")
+	f.publish("a", 5)
+
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	go func() {
+		for range time.Tick(100 * time.Millisecond) {
+			if _, err := f.js.Publish(ctx, "a", nil); err != nil {
+				return
+			}
+		}
+	}()
+
+	f.edit(o, "maxBytes: 1Mi", synced)
+	f.edit(o, "maxMsgsPerSubject: 1", "WouldDiscard", "is receiving messages")
+	f.Expect(f.stream("s").Config.MaxMsgsPerSubject).To(gomega.BeEquivalentTo(5))
+
+	stop()
+	f.await(o, synced)
+	f.expectMessages("s", 1)
 }
 
 func TestConsumerPoliciesDoNotCoverInterestMessages(t *testing.T) {

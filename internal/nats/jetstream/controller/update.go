@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -11,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
@@ -42,6 +44,10 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 		}
 	}
 
+	if err := s.checkIdle(current, request); err != nil {
+		return nil, err
+	}
+
 	info, err := s.send(ctx, current.Config, request)
 	if !jsapi.IsRefused(err) {
 		s.Events.Discard(s.Object, nil, next.Cause, next.Loss)
@@ -65,6 +71,23 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 		return nil, s.reconfiguring()
 	}
 	return info, nil
+}
+
+// gateIdle waits for ten seconds without a write, before the limit per subject of a stream or bucket is lowered.
+var gateIdle = wait.Gate{Name: "PublishersPaused", Patience: resource.Patience, Reason: v1beta1.ReasonWouldDiscard}
+
+// checkIdle blocks a lower limit per subject while clients publish. nats-server first counts each subject's excess,
+// and removes that many even if a publish has trimmed the subject since. See enforceMsgPerSubjectLimit in filestore.go.
+func (s *session) checkIdle(current *jsapi.Info, request config.Config) error {
+	const idleTime = 10 * time.Second
+	if !discard.TrimsSubjects(current, request) || current.Time.Sub(current.State.LastTime) >= idleTime {
+		return nil
+	}
+
+	busy := gateIdle.Closedf("The %s is receiving messages, and NATS can delete the newest of a subject or key if its "+
+		"limit is lowered meanwhile.", s.Title())
+	return resource.Blocked(busy).After(idleTime / 2).
+		With(wait.Do("Stop its publishers, and those of its origins, until the resource is synced. Or revert the edit"))
 }
 
 // removesReplicas reports whether an update can delete the message files of a replica.

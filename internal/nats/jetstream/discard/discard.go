@@ -77,6 +77,11 @@ func overMaxPerSubject(s *jsapi.Info, desired config.Config) bound {
 	return bound{count: s.State.Messages - (subjects - 1) - limit, exact: limit == 1 || subjects == 1}
 }
 
+// TrimsSubjects reports whether an update can remove messages through a lower limit per subject.
+func TrimsSubjects(stream *jsapi.Info, desired config.Config) bool {
+	return lowers("max_msgs_per_subject")(stream.Config, desired) && overMaxPerSubject(stream, desired).count > 0
+}
+
 func withoutInterest(s *jsapi.Info, _ config.Config) bound {
 	return bound{count: s.State.Messages, exact: s.State.Consumers == 0}
 }
