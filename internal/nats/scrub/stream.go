@@ -298,7 +298,9 @@ func (r *replica) addMessage(m record) {
 		return
 	}
 
-	r.census.add(m)
+	if !r.index.absent.Has(m.sequence) {
+		r.census.add(m)
+	}
 	if !r.index.countOff(m) {
 		r.misfiled.Add(m.sequence, m.sequence)
 	}

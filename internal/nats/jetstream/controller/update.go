@@ -76,16 +76,15 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 // gateIdle waits for ten seconds without a write, before the limit per subject of a stream or bucket is lowered.
 var gateIdle = wait.Gate{Name: "PublishersPaused", Patience: resource.Patience, Reason: v1beta1.ReasonWouldDiscard}
 
-// checkIdle blocks a lower limit per subject while clients publish. nats-server first counts each subject's excess,
-// and removes that many even if a publish has trimmed the subject since. See enforceMsgPerSubjectLimit in filestore.go.
+// checkIdle blocks a lower limit per subject while clients may publish.
 func (s *session) checkIdle(current *jsapi.Info, request config.Config) error {
 	const idleTime = 10 * time.Second
-	if !discard.TrimsSubjects(current, request) || current.Time.Sub(current.State.LastTime) >= idleTime {
+	if !discard.RacesWithWrites(current, request, idleTime) {
 		return nil
 	}
 
-	busy := gateIdle.Closedf("The %s is receiving messages, and NATS can delete the newest of a subject or key if its "+
-		"limit is lowered meanwhile.", s.Title())
+	busy := gateIdle.Closedf("The %s is receiving messages or has no leader. NATS can delete the newest message of a "+
+		"subject or key if the limit is lowered meanwhile.", s.Title())
 	return resource.Blocked(busy).After(idleTime / 2).
 		With(wait.Do("Stop its publishers, and those of its origins, until the resource is synced. Or revert the edit"))
 }

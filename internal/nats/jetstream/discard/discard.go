@@ -77,9 +77,16 @@ func overMaxPerSubject(s *jsapi.Info, desired config.Config) bound {
 	return bound{count: s.State.Messages - (subjects - 1) - limit, exact: limit == 1 || subjects == 1}
 }
 
-// TrimsSubjects reports whether an update can remove messages through a lower limit per subject.
-func TrimsSubjects(stream *jsapi.Info, desired config.Config) bool {
-	return lowers("max_msgs_per_subject")(stream.Config, desired) && overMaxPerSubject(stream, desired).count > 0
+// RacesWithWrites reports whether a lower limit per subject can remove the newest messages of a file stream, because it
+// is not known to have been idle for the duration. nats-server first counts each subject's excess, and removes that
+// many even if a publish has trimmed the subject since. See enforceMsgPerSubjectLimit in filestore.go.
+func RacesWithWrites(stream *jsapi.Info, desired config.Config, idleTime time.Duration) bool {
+	if !lowers("max_msgs_per_subject")(stream.Config, desired) || stream.Config.Text("storage") == "memory" {
+		return false
+	}
+
+	isBusy := stream.Time.Sub(stream.State.LastTime) < idleTime
+	return !stream.IsAuthoritative() || (isBusy && overMaxPerSubject(stream, desired).count > 0)
 }
 
 func withoutInterest(s *jsapi.Info, _ config.Config) bound {

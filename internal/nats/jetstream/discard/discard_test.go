@@ -1,6 +1,7 @@
 package discard
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
@@ -355,6 +356,31 @@ func TestIsHarmless(t *testing.T) {
 		field, _, _ := strings.Cut(change, ":")
 		if got := IsHarmless(current, current.With(parse(t, change)), field); got != want {
 			t.Errorf("%s: got %t", change, got)
+		}
+	}
+}
+
+func TestRacesWithWrites(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*jsapi.Info)
+		want   bool
+	}{
+		"busy":            {change: func(*jsapi.Info) {}, want: true},
+		"idle":            {change: func(s *jsapi.Info) { s.Time = s.Time.Add(time.Second) }},
+		"nothing to trim": {change: func(s *jsapi.Info) { s.State.Messages = 1 }},
+		"in memory":       {change: func(s *jsapi.Info) { s.Config["storage"] = "memory" }},
+		"leaderless": {want: true, change: func(s *jsapi.Info) {
+			s.State.Messages = 0
+			s.Cluster = jsapi.Cluster{Name: "demo", RaftGroup: "S-R3F", Replicas: make([]jsapi.Peer, 3)}
+		}},
+	} {
+		stream := &jsapi.Info{Config: config.Config{}, State: jsapi.State{Messages: 2, Subjects: 1}}
+		test.change(stream)
+
+		got := RacesWithWrites(stream, config.Config{"max_msgs_per_subject": json.Number("1")}, time.Second)
+
+		if got != test.want {
+			t.Errorf("%s: got %t, want %t", name, got, test.want)
 		}
 	}
 }
