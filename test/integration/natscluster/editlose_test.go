@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -23,7 +24,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -212,7 +215,10 @@ func TestEditAndLose(t *testing.T) {
 			l.editAndLose(trials)
 			status := l.untilVerified("after the losses")
 
-			l.expectLossesReported(trials, status)
+			stopped := lists.Filter(trials[:lossyTrials], l.hasWriteError)
+			running := lists.Filter(trials, func(s *trial) bool { return !slices.Contains(stopped, s) })
+			l.Expect(l.expectLossesReported(running, status)).To(gomega.HaveKey("reported"))
+			l.expectLossesReportedAfterRestart(stopped)
 
 			t.Log("The idle streams without a loss are all compared.")
 			for _, s := range trials[:lossyTrials] {
@@ -223,8 +229,8 @@ func TestEditAndLose(t *testing.T) {
 	}
 }
 
-// expectLossesReported compares the status with the clients' records.
-func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsClusterStatus) {
+// expectLossesReported compares the status with the clients' records, and counts the outcomes.
+func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsClusterStatus) map[string]int {
 	outcomes := map[string]int{}
 	for _, s := range trials {
 		id := v1beta1.GroupReference{Account: "$G", Stream: s.name}
@@ -251,11 +257,59 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 			outcomes["like a late edit"]++
 		default:
 			l.Errorf("%s: %d lost messages from sequence %d are not reported", s, len(lost), lost[0].sequence)
+			l.logReplicas(s)
 		}
 	}
 
 	l.Logf("outcomes: %v", outcomes)
-	l.Expect(outcomes["reported"]).To(gomega.BeNumerically(">", 0))
+	return outcomes
+}
+
+// expectLossesReportedAfterRestart follows the remedy for replicas that have stopped because a limit met the missing
+// block. Until then, their latest messages are only in the Raft log.
+func (l *disks) expectLossesReportedAfterRestart(trials []*trial) {
+	if len(trials) == 0 {
+		return
+	}
+	l.Logf("stopped by a write error: %s", trials)
+	l.until("demo", "unable to write", reason(v1beta1.ConditionStoragePressure, v1beta1.ReasonWriteFailed))
+
+	for _, server := range lists.Unique(lists.Map(trials, func(s *trial) string { return s.victim })) {
+		from := l.mark()
+		l.stop(server)
+		l.kubelet.MarkSchedulable(server + "-0")
+		l.Eventually(func() bool { return l.readySince(from, server) }).Should(gomega.BeTrue())
+		l.untilMeshed(trio...)
+	}
+	l.expectLossesReported(trials, l.untilVerified("after the restart"))
+}
+
+func (l *disks) hasWriteError(s *trial) bool {
+	health, err := monitorapi.Client{}.Healthz(l.Context(), "http://"+l.kubelet.Addr(s.victim+"-0")+":8222")
+	l.Must(err)
+	return slices.ContainsFunc(health.Errors, func(check monitorapi.HealthError) bool {
+		return check.Stream == s.name && strings.Contains(check.Error, "write error")
+	})
+}
+
+// logReplicas logs what each server reports of the stream, and the sizes of its blocks.
+func (l *disks) logReplicas(s *trial) {
+	for _, server := range trio {
+		monitor := "http://" + l.kubelet.Addr(server+"-0") + ":8222"
+		state, err := scrub.Query(l.Context(), monitor)
+		l.Must(err)
+		health, err := monitorapi.Client{}.Healthz(l.Context(), monitor)
+		l.Must(err)
+
+		sizes := map[string]int64{}
+		for _, path := range s.blocks(l.file(server, "")) {
+			if info, err := os.Stat(path); err == nil {
+				sizes[filepath.Base(path)] = info.Size()
+			}
+		}
+		counts := state.Streams[scrub.StreamID{Account: "$G", Name: s.name}].State
+		l.Logf("%s on %s: %+v, blocks %v, failed checks %+v", s.name, server, counts, sizes, health.Errors)
+	}
 }
 
 func TestLostKeysAfterARaisedHistoryFailAVerification(t *testing.T) {

@@ -78,8 +78,20 @@ func (r Rules) perSubject() uint64 {
 
 // mayBeRegrouped reports whether another server can have counted other messages towards the limit of this subject.
 func (r Rules) mayBeRegrouped(m Message) bool {
+	return r.Former.Transform && r.Config.MaxMsgsPer > 0 && r.isTransformed(m)
+}
+
+// mayBeReplacedElsewhere reports whether another server can have stored the message under another subject, and have
+// replaced it with a later one there. Its removal then says nothing about older messages.
+func (r Rules) mayBeReplacedElsewhere(m Message) bool {
+	canReplace := r.Config.MaxMsgsPer > 0 || r.Former.PerSubject > 0 || r.Config.AllowRollup
+	return canReplace && r.isTransformed(m)
+}
+
+// isTransformed reports whether the stream's transform reads or writes the message's subject.
+func (r Rules) isTransformed(m Message) bool {
 	transform := r.Config.Transform
-	if !r.Former.Transform || r.Config.MaxMsgsPer <= 0 || transform.Destination == "" {
+	if transform.Destination == "" {
 		return false
 	}
 
@@ -140,7 +152,8 @@ func (j *Judge) Add(m Message) {
 		j.counts[m.Key] = reached
 	}
 
-	isLacking := j.unrecorded.Has(m.Sequence) || j.head.Has(m.Sequence)
+	isTrimmed := j.head.Has(m.Sequence) && !j.rules.mayBeReplacedElsewhere(m)
+	isLacking := j.unrecorded.Has(m.Sequence) || isTrimmed
 	switch {
 	case !isLacking || j.isExcused(m):
 	case j.rules.perSubject() == 0 && j.rules.Former.PerSubject == 0:

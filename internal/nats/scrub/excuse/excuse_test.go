@@ -98,6 +98,32 @@ func TestRecordedRemovalAtTheBeginningExcusesOlderMessages(t *testing.T) {
 	}
 }
 
+// A replica that replays its Raft log under a new transform replaces messages that the others keep.
+func TestMessageReplacedUnderAnotherSubjectExcusesNoOlderOnes(t *testing.T) {
+	rollUp := transform(0, false)
+	rollUp.Config.AllowRollup = true
+	formerHistory := transform(0, false)
+	formerHistory.Former.PerSubject = 9
+
+	for name, tc := range map[string]struct {
+		rules Rules
+		head  uint64
+		want  string
+	}{
+		"history":             {rules: transform(9, false), head: 4, want: "1-3"},
+		"former history":      {rules: formerHistory, head: 4, want: "1-3"},
+		"rollup":              {rules: rollUp, head: 4, want: "1-3"},
+		"nothing replaces it": {rules: transform(0, false), head: 4},
+		"another subject too": {rules: transform(9, false), head: 5},
+	} {
+		lost, _ := judge(tc.rules, seqset.Between(1, 3), seqset.Between(4, tc.head)).Lost(0)
+
+		if lost.String() != tc.want {
+			t.Errorf("%s: got %q, want %q", name, lost, tc.want)
+		}
+	}
+}
+
 func TestMemoryFollowsTheDifferenceAndNotTheStream(t *testing.T) {
 	for _, tc := range []struct {
 		history         int64
