@@ -33,7 +33,7 @@ func TestAdvanceMovesOnlyTheEnd(t *testing.T) {
 				l.ok(nil, l.store.Advance(t.Context(), id, last, last+20, time.Now(), write))
 			}
 
-			l.ok(nil, l.server.Start())
+			l.startServer()
 			for id, stream := range before.Streams {
 				l.Eventually(l.js.Stream, time.Minute).WithArguments(t.Context(), id.Name).Should(gomega.And(
 					gomega.HaveField("CachedInfo().State.LastSeq", stream.State.LastSeq+10),

@@ -50,20 +50,26 @@ func start(tb testing.TB, program, cipher string) *lab {
 
 	l.ok(nil, err)
 	l.server = servers[0]
-	l.ok(nil, l.server.Start())
 	tb.Cleanup(func() { _ = l.server.Kill() })
+	l.startServer()
+	l.store.Query = func(ctx context.Context) (Server, error) { return Query(ctx, l.server.URL) }
+	return l
+}
+
+// startServer also opens a new connection. An earlier one loses a request until it notices that its server has stopped.
+func (l *lab) startServer() {
+	l.ok(nil, l.server.Start())
 
 	var conn *nats.Conn
 	l.Eventually(func() (err error) {
 		conn, err = nats.Connect(l.server.Client)
 		return err
 	}, time.Minute).Should(gomega.Succeed())
-	tb.Cleanup(conn.Close)
+	l.tb.Cleanup(conn.Close)
 
-	l.js, err = jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute))
+	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute))
 	l.ok(nil, err)
-	l.store.Query = func(ctx context.Context) (Server, error) { return Query(ctx, l.server.URL) }
-	return l
+	l.js = js
 }
 
 func (l *lab) ok(_ any, err error) {
@@ -350,7 +356,7 @@ func TestTrimmedStreamHasEveryReadableMessage(t *testing.T) {
 			return os.WriteFile(cut.Path, cut.New, 0o600)
 		}))
 
-		l.ok(nil, l.server.Start())
+		l.startServer()
 		l.store.Query = live
 		counted := gomega.HaveField("State.Messages", before.Readable.Count())
 		l.Eventually(live, time.Minute).WithArguments(t.Context()).

@@ -109,7 +109,7 @@ func TestMarkerOfALostOnlyBlockIsNoDeletion(t *testing.T) {
 	}
 	l.ok(nil, l.server.Stop())
 	l.ok(nil, os.Remove(l.store.Dir+"/$G/streams/S/msgs/1.blk"))
-	l.ok(nil, l.server.Start())
+	l.startServer()
 	l.Eventually(l.js.Stream, time.Minute).WithArguments(t.Context(), "S").ShouldNot(gomega.BeNil())
 	state, err := l.store.Query(t.Context())
 	l.ok(nil, err)
