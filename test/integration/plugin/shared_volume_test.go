@@ -57,11 +57,9 @@ func TestNoMemberStartsOnAVolumeInUse(t *testing.T) {
 				return apierrors.IsNotFound(f.Client.Get(t.Context(), f.Key(c.member+"-0"), &corev1.Pod{}))
 			}
 
-			t.Log("The member was scaled to zero")
-			f.Patch(f.Object(c.kind, name), `{"spec":{"maintenance":{"suspended":true}}}`)
+			t.Log("The member is scaled to zero, which the operator sees before the Pod is gone")
 			f.Patch(f.Object("StatefulSet", c.member), `{"spec":{"replicas":0}}`)
 			f.Eventually(isDown).Should(gomega.BeTrue())
-			f.Patch(f.Object(c.kind, name), `{"spec":{"maintenance":null}}`)
 			f.await("status "+name, cli.ExitNo, "also used by Pod old")
 			f.expect("plan -f "+f.file(text), cli.ExitNo, "also used by Pod old")
 

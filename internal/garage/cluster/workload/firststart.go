@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/garage/volumecheck"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -284,9 +285,11 @@ func verdictOf(ctx context.Context, live client.Reader, node observe.Node, pod *
 	return result
 }
 
-// checkUnsharedIfDown is checkUnshared for all PVCs of a node, unless it has a Pod.
+// checkUnsharedIfDown is checkUnshared for all PVCs of a node that has no Pod, or is scaled to zero and so about to
+// lose it.
 func checkUnsharedIfDown(ctx context.Context, live client.Reader, node observe.Node) (wait.Wait, error) {
-	if node.Pod != nil {
+	set, _ := node.Workload.(statefulset.Workload)
+	if node.Pod != nil && !set.IsScaledToZero() {
 		return wait.Wait{}, nil
 	}
 	claims, _ := render.PVCs(node.GarageNode) // the names are valid even if other settings are not

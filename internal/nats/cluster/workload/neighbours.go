@@ -49,7 +49,10 @@ func findNeighbours(
 func checkVolumesUnshared(
 	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, starting ...observe.Server,
 ) ([]wait.Wait, error) {
-	starting = lists.Filter(starting, func(s observe.Server) bool { return s.PVC != nil && s.Pod == nil })
+	starting = lists.Filter(starting, func(s observe.Server) bool {
+		needsNewPod := s.Pod == nil || s.ScaledToZero()
+		return s.PVC != nil && needsNewPod
+	})
 	if len(starting) == 0 {
 		return nil, nil
 	}
