@@ -60,9 +60,7 @@ func routes(ctx context.Context, url string) int {
 // noPeers is nats-server's code for a stream that it cannot place.
 const noPeers jetstream.ErrorCode = 10005
 
-// CreateStream creates a stream, retrying placement failures for up to a minute. The meta leader treats a new server as
-// offline until its first statistics message, and no monitoring endpoint shows that state. It also repeats a request
-// that gets no reply, because the servers drop requests until they have elected that leader.
+// CreateStream creates a stream, and waits for up to a minute until new servers and accounts are ready for that.
 func CreateStream(
 	ctx context.Context, js jetstream.JetStream, config jetstream.StreamConfig,
 ) (jetstream.Stream, error) {
@@ -72,8 +70,7 @@ func CreateStream(
 		attempt, cancel := context.WithTimeout(within, 5*time.Second)
 		stream, err := js.CreateStream(attempt, config)
 		cancel()
-		refused, is := errors.AsType[*jetstream.APIError](err)
-		if !errors.Is(err, context.DeadlineExceeded) && (!is || refused.ErrorCode != noPeers) {
+		if !isStarting(err) {
 			return stream, err
 		}
 		select {
@@ -82,4 +79,15 @@ func CreateStream(
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
+}
+
+// isStarting reports whether the error is one that a new server or account causes for a moment:
+//   - Servers drop requests until they have elected a meta leader.
+//   - That leader treats a server as offline until its first statistics message, which no monitoring endpoint shows.
+//   - A server that loads an account's JWT lets concurrent requests use the account before it has enabled JetStream.
+func isStarting(err error) bool {
+	if refused, is := errors.AsType[*jetstream.APIError](err); is {
+		return refused.ErrorCode == noPeers || refused.ErrorCode == jetstream.JSErrCodeJetStreamNotEnabledForAccount
+	}
+	return errors.Is(err, context.DeadlineExceeded)
 }
