@@ -302,6 +302,7 @@ func (all results) amend(
 		return common.Differs, differs
 	}
 	return common.NotCompared, msgfmt.Reasons(lists.Map(slices.Sorted(maps.Keys(byCause)), func(cause string) string {
-		return fmt.Sprintf("stream %s: %s", msgfmt.Names(lists.Unique(byCause[cause])), cause)
+		// An account's key has 56 characters, so a few names would leave no room for the cause.
+		return fmt.Sprintf("stream %s: %s", msgfmt.Within(lists.Unique(byCause[cause]), maxMessage/2), cause)
 	}))
 }

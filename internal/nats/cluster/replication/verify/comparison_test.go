@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -72,6 +73,22 @@ func TestVerificationEndsWithTheComparison(t *testing.T) {
 		if tc.want != common.Verified {
 			f.Expect(record.Message).To(gomega.ContainSubstring("shop/orders"), name)
 		}
+	}
+}
+
+func TestLongAccountKeysLeaveRoomForTheCause(t *testing.T) {
+	const cause = "a replica is unavailable, or is being copied"
+	key := strings.Repeat("A", 56)
+	all := results{}
+	for _, name := range []string{"orders", "payments", "returns", "shipments"} {
+		all.add(groupOf(scrub.StreamID{Account: key, Name: name}), scrub.Surplus{Unknown: cause})
+	}
+
+	_, message := all.amend(common.Verified, "", nil)
+
+	want := "stream " + key + "/orders and 3 more: " + cause
+	if message != want {
+		t.Errorf("message = %q, want %q", message, want)
 	}
 }
 
