@@ -57,7 +57,7 @@ func TestNoMemberStartsOnAVolumeInUse(t *testing.T) {
 				return apierrors.IsNotFound(f.Client.Get(t.Context(), f.Key(c.member+"-0"), &corev1.Pod{}))
 			}
 
-			t.Log("The member is scaled to zero, which the operator sees before the Pod is gone")
+			t.Log("The member is scaled to zero")
 			f.Patch(f.Object("StatefulSet", c.member), `{"spec":{"replicas":0}}`)
 			f.Eventually(isDown).Should(gomega.BeTrue())
 			f.await("status "+name, cli.ExitNo, "also used by Pod old")

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -15,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
@@ -89,6 +91,40 @@ func TestSharedPVCIsRejected(t *testing.T) {
 		}
 		if want := "PVC disk of a is also used by " + c.want + ":"; got.Blocks() && !strings.Contains(got.Cause, want) {
 			t.Errorf("%s: got.Cause = %q, want it to contain %q", name, got.Cause, want)
+		}
+	}
+}
+
+func TestSharedVolumeBlocksEveryNewPod(t *testing.T) {
+	scheme := runtime.NewScheme()
+	must.Succeed(t, clientgoscheme.AddToScheme(scheme))
+	must.Succeed(t, v1beta1.AddToScheme(scheme))
+	own := &v1beta1.GarageNode{
+		ObjectMeta: metav1.ObjectMeta{Name: "a"},
+		Spec:       v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{}},
+	}
+	own.Spec.Storage.Metadata.ExistingClaim = "disk"
+	rival := own.DeepCopy()
+	rival.Name = "b"
+	live := fake.NewClientBuilder().WithScheme(scheme).WithObjects(rival).Build()
+
+	for name, c := range map[string]struct {
+		replicas int32
+		pod      *corev1.Pod
+		wantWait bool
+	}{
+		"stopped":  {replicas: 0, pod: nil, wantWait: true},
+		"stopping": {replicas: 0, pod: &corev1.Pod{}, wantWait: true},
+		"running":  {replicas: 1, pod: &corev1.Pod{}, wantWait: false},
+	} {
+		set := &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: new(c.replicas)}}
+		node := observe.Node{GarageNode: own, Pod: c.pod, Workload: statefulset.Workload{Set: set}}
+
+		got, err := checkUnsharedIfDown(t.Context(), live, node)
+
+		must.Succeed(t, err)
+		if got.Blocks() != c.wantWait {
+			t.Errorf("%s: got = %+v, want a wait: %t", name, got, c.wantWait)
 		}
 	}
 }

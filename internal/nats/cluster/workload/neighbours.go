@@ -50,8 +50,8 @@ func checkVolumesUnshared(
 	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, starting ...observe.Server,
 ) ([]wait.Wait, error) {
 	starting = lists.Filter(starting, func(s observe.Server) bool {
-		needsNewPod := s.Pod == nil || s.ScaledToZero()
-		return s.PVC != nil && needsNewPod
+		keepsPod := s.Pod != nil && s.StatefulSet != nil && !s.ScaledToZero()
+		return s.PVC != nil && !keepsPod
 	})
 	if len(starting) == 0 {
 		return nil, nil
@@ -67,7 +67,8 @@ func checkVolumesUnshared(
 	})
 	return wait.Closed(lists.Map(starting, func(server observe.Server) wait.Wait {
 		writers := others
-		if server.StatefulSet != nil || server.History().Version != "" {
+		hasRun := server.StatefulSet != nil || server.Pod != nil || server.History().Version != ""
+		if hasRun {
 			writers = neighbours.Running(others, "nats", "nats-server")
 		}
 		return neighbours.CheckWriters(server.Name, neighbours.Volume{PVC: server.PVC.Name}, writers)

@@ -24,20 +24,23 @@ func TestSharedVolumeBlocksEveryNewPod(t *testing.T) {
 	}}
 	env := step.Env{Live: fake.NewClientBuilder().WithObjects(foreign).Build()}
 	cluster := &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Name: "demo"}}
+	scaledTo := func(replicas int32) *appsv1.StatefulSet {
+		return &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas}}
+	}
 
 	for name, c := range map[string]struct {
-		replicas  int32
+		set       *appsv1.StatefulSet
 		pod       *corev1.Pod
 		wantWaits int
 	}{
-		"stopped":  {replicas: 0, pod: nil, wantWaits: 1},
-		"stopping": {replicas: 0, pod: &corev1.Pod{}, wantWaits: 1},
-		"running":  {replicas: 1, pod: &corev1.Pod{}, wantWaits: 0},
+		"stopped":             {set: scaledTo(0), pod: nil, wantWaits: 1},
+		"stopping":            {set: scaledTo(0), pod: &corev1.Pod{}, wantWaits: 1},
+		"StatefulSet deleted": {set: nil, pod: &corev1.Pod{}, wantWaits: 1},
+		"running":             {set: scaledTo(1), pod: &corev1.Pod{}, wantWaits: 0},
 	} {
 		server := observe.Server{
-			Name: "demo-0", Pod: c.pod,
-			StatefulSet: &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: new(c.replicas)}},
-			PVC:         &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: pvc}},
+			Name: "demo-0", StatefulSet: c.set, Pod: c.pod,
+			PVC: &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: pvc}},
 		}
 
 		waits, err := checkVolumesUnshared(t.Context(), env, cluster, server)
