@@ -301,8 +301,10 @@ func (all results) amend(
 	case len(differing) > 0:
 		return common.Differs, differs
 	}
-	return common.NotCompared, msgfmt.Reasons(lists.Map(slices.Sorted(maps.Keys(byCause)), func(cause string) string {
+
+	causes := lists.Map(slices.Sorted(maps.Keys(byCause)), func(cause string) string {
 		// An account's key has 56 characters, so a few names would leave no room for the cause.
 		return fmt.Sprintf("stream %s: %s", msgfmt.Within(lists.Unique(byCause[cause]), maxMessage/2), cause)
-	}))
+	})
+	return common.NotCompared, msgfmt.ReasonsWithin(causes, maxMessage)
 }
