@@ -4,7 +4,10 @@ package natscluster
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,12 +17,16 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/must"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -93,6 +100,39 @@ func TestReplacementOfAPendingServerBlocks(t *testing.T) {
 	p.untilProgress("(Rejoining)")
 	p.Eventually(func(g gomega.Gomega) { p.expectPlacement(g, trio...) }).Should(gomega.Succeed())
 	p.Expect(p.log.summary()).NotTo(gomega.ContainElement(gomega.HavePrefix("Discarding")))
+}
+
+// A server discards a stream's Raft log after a write error. Its vote then counts only if every member votes, so the
+// stream has no leader, and the server stays unready, until the lost member is removed.
+func TestLostServerIsRemovedWhileAnotherWaitsForALeader(t *testing.T) {
+	const count = 100
+	l := startDisks(t, count)
+	pvc := env.Get(l, "data-demo-1-0", &corev1.PersistentVolumeClaim{})
+	l.strand("demo-1")
+	l.stop("demo-2")
+	l.Eventually(func(g gomega.Gomega) {
+		jsz, err := monitorapi.Client{}.Jsz(l.Context(), "http://"+l.kubelet.Addr("demo-0-0")+":8222", 0, 0)
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		g.Expect(jsz.Accounts).To(gomega.ContainElement(
+			gomega.HaveField("Streams", gomega.ConsistOf(gomega.HaveField("Cluster.Leader", "")))))
+	}).Should(gomega.Succeed(), "demo-0 steps down")
+
+	logs := must.Get(filepath.Glob(filepath.Join(l.stores["demo-2"], "*/_js_/S-R3F-*")))
+	l.Expect(logs).To(gomega.HaveLen(1))
+	l.Must(os.RemoveAll(logs[0]))
+	l.kubelet.MarkSchedulable("demo-2-0")
+	l.untilPolled("demo", "waiting for a leader", func(c *v1beta1.NatsCluster) bool {
+		return strings.Contains(observe.LastSeen(c, "demo-2").Message, "orders' is not current: group node unhealthy")
+	})
+
+	l.annotate(v1beta1.AnnotationReplaceServer, "demo-1")
+	l.annotate(v1beta1.AnnotationAcceptServerLoss, "demo-1:"+string(pvc.UID))
+
+	l.untilProgress("(Rejoining)")
+	l.until("demo", "ready", func(c *v1beta1.NatsCluster) bool { return ptr.Deref(c.Status.ReadyReplicas, 0) == 2 })
+	l.use(func(js jetstream.JetStream) error {
+		return realnats.ReadReplicas(l.Context(), js, "orders", count, "demo-0", "demo-2")
+	})
 }
 
 // Servers do not report the streams of an account that they have not loaded. Neither a scale-down nor a deletion may

@@ -62,6 +62,12 @@ func (s Server) WithoutSidecars() Server {
 	return s
 }
 
+// Excused returns a copy that counts as ready while its nats container runs.
+func (s Server) Excused() Server {
+	s.excused = true
+	return s
+}
+
 // ready reports whether the Pod is ready. The Pod must exist.
 func (s Server) ready() bool {
 	status := s.container()

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -713,6 +714,46 @@ func TestRestartMarkOfASurplusServerDoesNotBlock(t *testing.T) {
 		"marked and unready":     {in: given(marked(3), stuck(3)), want: "q-3", waiting: "not Ready"},
 		"a planned server":       {in: given(marked(1)), want: "q-3", waiting: "about to restart"},
 		"an outdated server":     {in: given(replacing, marked(3)), want: "q-3", waiting: "about to restart"},
+	})
+}
+
+func TestUnreadyServerThatLacksALeaderDoesNotBlockALostOne(t *testing.T) {
+	evacuating := phase(v1beta1.RemovalEvacuating)
+	shared := stream(3, "q-0", "q-1", "q-3")
+	id := settled.Group{Account: "A", Stream: "S"}
+	unready := func(in *Input) {
+		in.Servers[1].Pod.Status.Conditions = nil
+		in.Settled.Replicas = map[settled.Group]replicas.Group{id: {}}
+	}
+	fails := func(groups ...settled.Group) change {
+		failed := map[settled.Group]string{}
+		for _, group := range groups {
+			failed[group] = "group node unhealthy"
+		}
+		return func(in *Input) { in.Settled.Servers["q-1"] = settled.ServerFacts{Health: settled.Health{Groups: failed}} }
+	}
+	elected := func(in *Input) { in.Settled.Replicas[id] = replicas.Group{Leader: "q-0"} }
+	const blocked = "is not Ready"
+
+	expectDecisions(t, map[string]decideCase{
+		"no leader": {in: given(evacuating, shared, leaderless, lost(3), unready, fails(id)), want: "q-3 Removed"},
+		"the stream has a leader": {
+			in: given(evacuating, shared, lost(3), unready, fails(id), elected), want: "q-3 Evacuating", waiting: blocked,
+		},
+		"no failed check": {
+			in: given(evacuating, shared, leaderless, lost(3), unready), want: "q-3 Evacuating", waiting: blocked,
+		},
+		"a check of the server fails too": {
+			in:   given(evacuating, shared, leaderless, lost(3), unready, fails(id, settled.Group{})),
+			want: "q-3 Evacuating", waiting: blocked,
+		},
+		"it has stopped": {
+			in:   given(evacuating, shared, leaderless, lost(3), unready, fails(id), stuck(1)),
+			want: "q-3 Evacuating", waiting: blocked,
+		},
+		"the leaving server is not lost": {
+			in: given(evacuating, shared, unready, fails(id)), want: "q-3 Evacuating", waiting: blocked,
+		},
 	})
 }
 

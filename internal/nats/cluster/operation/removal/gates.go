@@ -180,11 +180,28 @@ func (v *view) checkStillServing() wait.Wait {
 // that is still a member of a group.
 func (v *view) checkAvailable(name string) wait.Wait {
 	server := v.Servers.Get(name)
+	if v.isLost(v.server.Name) && v.lacksOnlyLeaders(name) {
+		server = server.Excused()
+	}
+
 	why := server.WhyUnavailable()
 	if server.MarkedForRestart() && slices.Contains(v.Surplus, name) {
 		why = server.WhyNotServing()
 	}
 	return observe.GateReady.If(why != "", why).With(v.postponeRemedies(server)...)
+}
+
+// lacksOnlyLeaders reports whether the named server fails health checks, but only those of groups without a leader.
+// After a restart, that fails its startup probe. Such a group may need the removal of a lost server to elect one.
+func (v *view) lacksOnlyLeaders(name string) bool {
+	failed := v.Settled.Servers[name].Health.Groups
+	for id := range failed {
+		group, isReported := v.Settled.Replicas[id]
+		if !isReported || group.Leader != "" {
+			return false
+		}
+	}
+	return len(failed) > 0
 }
 
 // checkSafe blocks while damaged replicas or unhealthy servers make it unsafe to take the server out.
