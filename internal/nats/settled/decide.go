@@ -447,6 +447,9 @@ func merge(answers []answering) []merged {
 				group.leader = answer.name
 				group.claims++
 			}
+			if group.claims == 0 && len(group.Members) == 0 && len(report.Members) > 0 {
+				group.Report = report // a server that has not loaded the Raft state lists no members
+			}
 		}
 	}
 	return groups

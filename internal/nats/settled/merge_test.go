@@ -205,3 +205,26 @@ func TestUptimeIsNeverNegative(t *testing.T) {
 		t.Errorf("uptime = %s, known = %t", answer.Uptime, known)
 	}
 }
+
+func TestLeaderlessGroupListsItsMembersWhicheverServerLacksThem(t *testing.T) {
+	stream := Group{Account: "A", Stream: "S"}
+	unloaded := Report{Group: stream, AccountName: "A", Replicas: 3}
+	running := unloaded
+	running.Raft = true
+	running.Members = []Member{behind("a"), behind("b"), behind("c")}
+	server := func(name string, report Report) Server {
+		return Server{Name: name, Answer: fact.Known(Answer{JetStreamUp: true, Reports: []Report{report}})}
+	}
+	want := []PlacedGroup{{Name: "stream A/S", Replicas: 3, Servers: []string{"a", "b", "c"}}}
+
+	for name, servers := range map[string][]Server{
+		"the first server": {server("a", unloaded), {Name: "b"}, server("c", running)},
+		"the last server":  {server("a", running), {Name: "b"}, server("c", unloaded)},
+	} {
+		got := Observation{JetStream: true, Servers: servers}.Placement().Groups
+
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("%s: groups (-want +got):\n%s", name, diff)
+		}
+	}
+}
