@@ -733,10 +733,22 @@ func TestUnreadyServerThatLacksALeaderDoesNotBlockALostOne(t *testing.T) {
 		return func(in *Input) { in.Settled.Servers["q-1"] = settled.ServerFacts{Health: settled.Health{Groups: failed}} }
 	}
 	elected := func(in *Input) { in.Settled.Replicas[id] = replicas.Group{Leader: "q-0"} }
+	automatic := func(in *Input) {
+		in.Cluster.Status.Servers[1] = v1beta1.ServerStatus{Name: "q-3", VolumeUID: "vol", InventoryVolumeUID: "vol"}
+		in.Cluster.Status.Removals[0].Scope = ScopeAutomatic
+	}
 	const blocked = "is not Ready"
 
 	expectDecisions(t, map[string]decideCase{
 		"no leader": {in: given(evacuating, shared, leaderless, lost(3), unready, fails(id)), want: "q-3 Removed"},
+		"automatic recovery": {
+			in:   given(evacuating, shared, leaderless, lost(3), unready, fails(id), automatic),
+			want: "q-3 Evacuating", waiting: "To let the remaining replicas elect a leader",
+		},
+		"the user confirms it": {
+			in:   given(evacuating, shared, leaderless, lost(3), unready, fails(id), automatic, acknowledged("q-3")),
+			want: "q-3 Removed",
+		},
 		"the stream has a leader": {
 			in: given(evacuating, shared, lost(3), unready, fails(id), elected), want: "q-3 Evacuating", waiting: blocked,
 		},

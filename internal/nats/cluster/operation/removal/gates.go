@@ -180,15 +180,21 @@ func (v *view) checkStillServing() wait.Wait {
 // that is still a member of a group.
 func (v *view) checkAvailable(name string) wait.Wait {
 	server := v.Servers.Get(name)
+	remedies := v.postponeRemedies(server)
 	if v.isLost(v.server.Name) && v.lacksOnlyLeaders(name) {
-		server = server.Excused()
+		// The removal lets a minority of the replicas elect a leader, which automatic recovery must not decide.
+		if observe.FindRemoval(v.journal, v.server.Name).Scope == ScopeAutomatic {
+			remedies = append(remedies, LostRemedy(v.Cluster, v.server, "To let the remaining replicas elect a leader"))
+		} else {
+			server = server.Excused()
+		}
 	}
 
 	why := server.WhyUnavailable()
 	if server.MarkedForRestart() && slices.Contains(v.Surplus, name) {
 		why = server.WhyNotServing()
 	}
-	return observe.GateReady.If(why != "", why).With(v.postponeRemedies(server)...)
+	return observe.GateReady.If(why != "", why).With(remedies...)
 }
 
 // lacksOnlyLeaders reports whether the named server fails health checks, but only those of groups without a leader.
