@@ -730,7 +730,9 @@ func TestUnreadyServerThatLacksALeaderDoesNotBlockALostOne(t *testing.T) {
 		for _, group := range groups {
 			failed[group] = "group node unhealthy"
 		}
-		return func(in *Input) { in.Settled.Servers["q-1"] = settled.ServerFacts{Health: settled.Health{Groups: failed}} }
+		return func(in *Input) {
+			in.Settled.Servers["q-1"] = settled.ServerFacts{Health: settled.Health{Groups: failed}}
+		}
 	}
 	elected := func(in *Input) { in.Settled.Replicas[id] = replicas.Group{Leader: "q-0"} }
 	automatic := func(in *Input) {
