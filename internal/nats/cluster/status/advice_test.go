@@ -47,6 +47,33 @@ func TestRestartIsSuggestedOnlyIfItKeepsTheData(t *testing.T) {
 	}
 }
 
+func TestRemovalOfALostServerNamesThePodThatItWaitsFor(t *testing.T) {
+	givenUp := v1beta1.RemovalStatus{Name: "demo-0", AcceptServerLoss: new(true)}
+	rejoining := givenUp
+	rejoining.Phase = v1beta1.RemovalRejoining
+	for name, test := range map[string]struct {
+		removal     v1beta1.RemovalStatus
+		isPeerReady bool
+		want        string
+	}{
+		"another server is unready": {removal: givenUp, want: "demo-1-0"},
+		"the others are ready":      {removal: givenUp, isPeerReady: true, want: "demo-0-0"},
+		"not given up":              {removal: v1beta1.RemovalStatus{Name: "demo-0"}, want: "demo-0-0"},
+		"its successor is starting": {removal: rejoining, want: "demo-0-0"},
+	} {
+		report := healthy()
+		peer := server("demo-1", test.isPeerReady)
+		running(&peer)
+		servers(server("demo-0", podNotReady), peer)(&report)
+		report.Cluster.Status.Removals = []v1beta1.RemovalStatus{test.removal}
+
+		got := fmt.Sprint(serverRemedies(report, []string{"demo-0", "demo-1"}))
+		if !strings.Contains(got, "describe pod "+test.want) {
+			t.Errorf("%s: got %q, want it to describe Pod %s", name, got, test.want)
+		}
+	}
+}
+
 func TestStoppedServerCanBeReplacedAlthoughItsNodeExists(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*Report, *observe.Server)

@@ -184,7 +184,8 @@ func (r Report) hasStalled(server observe.Server) bool {
 	return r.Settled.Excusing(r.Cluster.Status.DamagedStreams).IgnoringDisputes().SettledExcept(isLeaving)
 }
 
-// serverRemedies returns the remedies for the first of the servers that cannot start, or else for the first one.
+// serverRemedies returns the remedies for the first of the servers that cannot start, or else for the first one. It
+// skips a server that was given up if another is not ready, because the removal then waits for that one.
 func serverRemedies(r Report, names []string) []wait.Remedy {
 	network := wait.Do("Check that the controller can reach the servers, and that they can reach each other on port 6222")
 	if len(names) == 0 {
@@ -193,11 +194,15 @@ func serverRemedies(r Report, names []string) []wait.Remedy {
 
 	servers := r.snapshot().Known()
 	namespace := r.Cluster.Namespace
-	stuck := slices.IndexFunc(names, func(name string) bool { return podStuck(servers.Get(name)) })
-	server := servers.Get(names[0])
-	if stuck >= 0 {
-		server = servers.Get(names[stuck])
+	candidates := lists.Filter(names, func(name string) bool {
+		return !servers.Get(name).IsServing() && !observe.IsGivenUp(r.Cluster, name)
+	})
+	if len(candidates) == 0 {
+		candidates = names
 	}
+
+	stuck := slices.IndexFunc(candidates, func(name string) bool { return podStuck(servers.Get(name)) })
+	server := servers.Get(candidates[max(stuck, 0)])
 
 	inspect := wait.InspectPod(namespace, render.PodName(server.Name))
 	switch {
