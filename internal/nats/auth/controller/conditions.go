@@ -84,7 +84,7 @@ func setRetiring(s *resource.Session, dependents []string) {
 	slices.Sort(dependents)
 	if len(dependents) > 0 {
 		reason, message = v1beta1.ReasonInUse, fmt.Sprintf(
-			"%d JWTs still depend on a retiring key: %s. They are re-signed when every server accepts the new key.",
+			"%d JWTs may still depend on a retiring key: %s. They are re-signed when every server accepts the new key.",
 			len(dependents), msgfmt.Names(dependents))
 		s.AddWaits(wait.Operation{Name: "KeyRotation"}.Waits(gateResigned.Closed(message))...)
 	}
