@@ -176,7 +176,11 @@ func stillApplies(d v1beta1.DamagedStream, now replicas.Group) bool {
 	if d.Consumer != "" && now.Reason == "" { // a forked log shows only as lag
 		return !now.Agrees()
 	}
-	if len(d.Scans) > 0 && replicas.LacksMessages(d.Reason) { // the repair scans the replicas again
+
+	// An election hides a hole from the comparison. checkSource compares the kept replicas before the restart.
+	isHidden := d.Reason == v1beta1.ReasonMessagesMissing && !now.IsComparable()
+	isRescanned := len(d.Scans) > 0 && replicas.LacksMessages(d.Reason)
+	if isHidden || isRescanned {
 		return now.Reason == "" || replicas.LacksMessages(now.Reason)
 	}
 

@@ -539,6 +539,34 @@ func TestAcceptComparesTheEntryWithTheServers(t *testing.T) {
 	}
 }
 
+// The operator moves the leader off a damaged replica just as the status begins to name the repair.
+func TestRepairWithoutAChoiceIsAcceptedDuringAnElection(t *testing.T) {
+	for name, tc := range map[string]struct {
+		keep, reported, now string
+		accepted            bool
+	}{
+		"no leader":               {reported: "fHf", now: "www", accepted: true},
+		"intact follower is late": {reported: "fHf", now: "Fhw", accepted: true},
+		"damaged one is late":     {reported: "fHf", now: "Fwf", accepted: true},
+		"damaged one is ahead":    {reported: "fHf", now: "Flf"},
+		"choice":                  {keep: "a", reported: "fHh", now: "www"},
+	} {
+		r := request("b", tc.keep, tc.reported)
+		now := group(tc.now)
+		for i := range now.Replicas { // each has the reported messages, whether it follows a leader or not
+			if tc.now[i] == 'w' {
+				now.Replicas[i].Contents = r.Groups[orders].Replicas[i].Contents
+			}
+		}
+		now.Finding = now.Compare()
+		r.Groups[orders] = now
+
+		if accepted := Accept(r, metav1.Time{}) != nil; accepted != tc.accepted {
+			t.Errorf("%s: accepted is %t", name, accepted)
+		}
+	}
+}
+
 // suspect marks the damage of the request as suspected.
 func suspect(r Request) Request {
 	for i := range r.Damage {
