@@ -4,6 +4,8 @@ package natscluster
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -102,12 +104,10 @@ func TestReplacementOfAPendingServerBlocks(t *testing.T) {
 	p.Expect(p.log.summary()).NotTo(gomega.ContainElement(gomega.HavePrefix("Discarding")))
 }
 
-// A server discards a stream's Raft log after a write error. Its vote then counts only if every member votes, so the
-// stream has no leader, and the server stays unready, until the lost member is removed.
-func TestLostServerIsRemovedWhileAnotherWaitsForALeader(t *testing.T) {
-	const count = 100
-	l := startDisks(t, count)
-	pvc := env.Get(l, "data-demo-1-0", &corev1.PersistentVolumeClaim{})
+// loseOneAndStopAnother loses demo-1, and stops demo-2 until the stream has no leader. It returns the directory of the
+// stream's Raft group on demo-2.
+func (l *disks) loseOneAndStopAnother() (raftDir string) {
+	l.Helper()
 	l.strand("demo-1")
 	l.stop("demo-2")
 	l.Eventually(func(g gomega.Gomega) {
@@ -117,22 +117,63 @@ func TestLostServerIsRemovedWhileAnotherWaitsForALeader(t *testing.T) {
 			gomega.HaveField("Streams", gomega.ConsistOf(gomega.HaveField("Cluster.Leader", "")))))
 	}).Should(gomega.Succeed(), "demo-0 steps down")
 
-	logs := must.Get(filepath.Glob(filepath.Join(l.stores["demo-2"], "*/_js_/S-R3F-*")))
-	l.Expect(logs).To(gomega.HaveLen(1))
-	l.Must(os.RemoveAll(logs[0]))
-	l.kubelet.MarkSchedulable("demo-2-0")
-	l.untilPolled("demo", "waiting for a leader", func(c *v1beta1.NatsCluster) bool {
-		return strings.Contains(observe.LastSeen(c, "demo-2").Message, "orders' is not current: group node unhealthy")
-	})
+	dirs := must.Get(filepath.Glob(filepath.Join(l.stores["demo-2"], "*/_js_/S-R3F-*")))
+	l.Expect(dirs).To(gomega.HaveLen(1))
+	return dirs[0]
+}
 
+// replaceLost does what "kubectl holdfast replace demo-1 --lost" does.
+func (l *disks) replaceLost() {
+	pvc := env.Get(l, "data-demo-1-0", &corev1.PersistentVolumeClaim{})
 	l.annotate(v1beta1.AnnotationReplaceServer, "demo-1")
 	l.annotate(v1beta1.AnnotationAcceptServerLoss, "demo-1:"+string(pvc.UID))
+}
 
+func (l *disks) expectSurvivorsServe(count int) {
+	l.Helper()
 	l.untilProgress("(Rejoining)")
 	l.until("demo", "ready", func(c *v1beta1.NatsCluster) bool { return ptr.Deref(c.Status.ReadyReplicas, 0) == 2 })
 	l.use(func(js jetstream.JetStream) error {
 		return realnats.ReadReplicas(l.Context(), js, "orders", count, "demo-0", "demo-2")
 	})
+}
+
+// A server discards a stream's Raft log after a write error. Its vote then counts only if every member votes, so the
+// stream has no leader, and the server stays unready, until the lost member is removed.
+func TestLostServerIsRemovedWhileAnotherWaitsForALeader(t *testing.T) {
+	const count = 100
+	l := startDisks(t, count)
+	l.Must(os.RemoveAll(l.loseOneAndStopAnother()))
+	l.kubelet.MarkSchedulable("demo-2-0")
+	l.untilPolled("demo", "waiting for a leader", func(c *v1beta1.NatsCluster) bool {
+		return strings.Contains(observe.LastSeen(c, "demo-2").Message, "orders' is not current: group node unhealthy")
+	})
+
+	l.replaceLost()
+
+	l.expectSurvivorsServe(count)
+}
+
+// No repair is possible without a leader, so this follows the way out in the limits.
+func TestStreamRecoversFromALostServerAndCorruptRaftStateByHand(t *testing.T) {
+	const count = 100
+	l := startDisks(t, count)
+	raftDir := l.loseOneAndStopAnother()
+	l.Must(realnats.FlipBit(filepath.Join(raftDir, "snapshots/*")))
+	l.kubelet.MarkSchedulable("demo-2-0")
+	l.untilReported(v1beta1.ReasonRaftStateCorrupt)
+	l.replaceLost()
+	l.untilProgress("(Rejoining)")
+
+	page := must.Get(http.Get("http://" + l.kubelet.Addr("demo-0-0") + ":8222/jsz?streams=true&raft=true"))
+	defer page.Body.Close()
+	l.Expect(io.ReadAll(page.Body)).To(gomega.ContainSubstring(`"stream_raft_group": %q`, filepath.Base(raftDir)))
+
+	l.stop("demo-2")
+	l.Must(os.Rename(raftDir, filepath.Join(l.TempDir(), "raft")))
+	l.kubelet.MarkSchedulable("demo-2-0")
+
+	l.expectSurvivorsServe(count)
 }
 
 // Servers do not report the streams of an account that they have not loaded. Neither a scale-down nor a deletion may
