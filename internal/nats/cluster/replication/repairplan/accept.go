@@ -178,7 +178,8 @@ func stillApplies(d v1beta1.DamagedStream, now replicas.Group) bool {
 	}
 
 	// An election hides a hole from the comparison. checkSource compares the kept replicas before the restart.
-	isHidden := d.Reason == v1beta1.ReasonMessagesMissing && !now.IsComparable()
+	isElecting := len(now.Replicas) == now.Size && !now.Moving && !now.IsComparable()
+	isHidden := isElecting && d.Reason == v1beta1.ReasonMessagesMissing
 	isRescanned := len(d.Scans) > 0 && replicas.LacksMessages(d.Reason)
 	if isHidden || isRescanned {
 		return now.Reason == "" || replicas.LacksMessages(now.Reason)

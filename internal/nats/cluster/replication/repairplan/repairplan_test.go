@@ -549,13 +549,14 @@ func TestRepairWithoutAChoiceIsAcceptedDuringAnElection(t *testing.T) {
 		"intact follower is late": {reported: "fHf", now: "Fhw", accepted: true},
 		"damaged one is late":     {reported: "fHf", now: "Fwf", accepted: true},
 		"damaged one is ahead":    {reported: "fHf", now: "Flf"},
+		"damaged one is down":     {reported: "fHf", now: "F-f"},
 		"choice":                  {keep: "a", reported: "fHh", now: "www"},
 	} {
 		r := request("b", tc.keep, tc.reported)
 		now := group(tc.now)
-		for i := range now.Replicas { // each has the reported messages, whether it follows a leader or not
-			if tc.now[i] == 'w' {
-				now.Replicas[i].Contents = r.Groups[orders].Replicas[i].Contents
+		for i, replica := range now.Replicas {
+			if replica.State == replicas.Unknown { // it still has the reported messages
+				now.Replicas[i].Contents = r.Groups[orders].On(replica.Server).Contents
 			}
 		}
 		now.Finding = now.Compare()
