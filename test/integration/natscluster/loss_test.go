@@ -165,7 +165,8 @@ func TestStreamRecoversFromALostServerAndCorruptRaftStateByHand(t *testing.T) {
 	l.replaceLost()
 	l.untilProgress("(Rejoining)")
 
-	page := must.Get(http.Get("http://" + l.kubelet.Addr("demo-0-0") + ":8222/jsz?streams=true&raft=true"))
+	page, err := http.Get("http://" + l.kubelet.Addr("demo-0-0") + ":8222/jsz?streams=true&raft=true")
+	l.Must(err)
 	defer page.Body.Close()
 	l.Expect(io.ReadAll(page.Body)).To(gomega.ContainSubstring(`"stream_raft_group": %q`, filepath.Base(raftDir)))
 
