@@ -43,9 +43,9 @@ const MaxFindings = 100
 // application that calls GetObject without a download manager sees each as an error.
 const DownloadsRepeated = "interrupted downloads repeated"
 
-// AbortedOverwrites names the counter of S3 reads and lists that missed an object after an interrupted overwrite.
-// That is a known defect of Garage, which no operator can prevent.
-const AbortedOverwrites = "reads that found no object after an interrupted overwrite"
+// AbortedOverwrites names the counter of S3 reads and lists that missed an object or its data after an interrupted
+// overwrite. That is a known defect of Garage, which no operator can prevent.
+const AbortedOverwrites = "reads that missed an object or its data after an interrupted overwrite"
 
 // Edits names the counter of the changes that the habits of the NATS workload have made to streams and consumers.
 const Edits = "edits"

@@ -16,8 +16,9 @@
 // write sent before it ended.
 //
 // Garage can delete an object when a PUT that overwrites it is interrupted (see docs/design/garage-server.md). From
-// such an attempt until a write is acknowledged, a missing key is therefore counted but is not a fault. If no retry
-// succeeds, that lasts for the rest of the run, and would hide another cause of losing that key.
+// such an attempt until a write is acknowledged, a missing key or a download that ends early is therefore counted but
+// is not a fault. If no retry succeeds, that lasts for the rest of the run, and would hide another cause of losing that
+// key.
 //
 // # Habits
 //

@@ -350,6 +350,44 @@ func TestAbortedOverwriteIsCounted(t *testing.T) {
 	}
 }
 
+func TestOnlyAnAbortedOverwriteExcusesAnEarlyEnd(t *testing.T) {
+	for name, c := range map[string]struct {
+		inline, retried     bool
+		read                func(http.ResponseWriter, *http.Request, http.Handler) bool
+		counted, unreadable uint64
+	}{
+		"with blocks":       {read: breakOff, counted: 1},
+		"inline":            {inline: true, read: breakOff, unreadable: 1},
+		"a retry succeeded": {retried: true, read: breakOff, unreadable: 1},
+		"another error":     {read: fail, unreadable: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := inMemory(t)
+			l := s.load(t)
+			l.key(t, 1) // shows that the member serves other keys
+			put := writeKind{method: http.MethodPut, shape: func(s shape) bool {
+				return len(s.parts) == 0 && s.size < inlineLimit == c.inline
+			}}
+			o := l.writeUnanswered(t, s, put, loseRequest)
+			if c.retried {
+				s.put(t, o.key, content(o.key, o.keyState().last))
+				o.acknowledge(true /* doubtful */)
+			}
+			s.members[0].set(only(http.MethodGet, o.key, c.read))
+
+			report := l.compare(t)
+
+			want := ledger.Count{Name: ledger.AbortedOverwrites, Number: c.counted}
+			if !slices.Contains(report.Harmless, want) {
+				t.Errorf("counted %v, want %v", report.Harmless, want)
+			}
+			if report.Faults[ledger.Unreadable] != c.unreadable {
+				t.Errorf("found %v, want %d unreadable", report.Findings, c.unreadable)
+			}
+		})
+	}
+}
+
 // writeUnanswered does one write none of whose attempts is answered.
 func (l *load) writeUnanswered(
 	t *testing.T, s *service, write writeKind, tamper func(http.ResponseWriter, *http.Request, http.Handler) bool,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"time"
@@ -137,13 +138,16 @@ func (v *verifier) conclude(failed []failure) {
 	for _, f := range failed {
 		history := f.keyState()
 		_, broken := errors.AsType[*bodyReadError](f.err)
+		endedEarly := broken && errors.Is(f.err, io.ErrUnexpectedEOF)
 		switch {
 		case isNoBucket(f.err):
 			if !mayBeDeleted(history, history) {
 				v.found(ledger.Lost, f.key, history.acked, "no such bucket", time.Now())
 			}
+		case v.answered() && endedEarly && mayBeAborted(history, history):
+			v.load.runner.Found.Harmless(ledger.AbortedOverwrites, 1)
 		case v.answered() && (broken || statusOf(f.err) != 0):
-			v.found(ledger.Unreadable, f.key, history.acked, f.err.Error(), time.Now())
+			v.found(ledger.Unreadable, f.key, history.acked, fmt.Sprintf("%v; writes: %+v", f.err, history), time.Now())
 		default:
 			unknown = append(unknown, f)
 		}
