@@ -76,6 +76,14 @@ func (s *Shard) Start(t *testing.T, system System) *Test {
 	return s.begin(t, system, false)
 }
 
+// StartAlone is like Start, but no other test of the package runs meanwhile. It is for a shard's only test, if that
+// needs most of the machine.
+func (s *Shard) StartAlone(t *testing.T, system System) *Test {
+	t.Helper()
+	s.pending.Add(1)
+	return s.begin(t, system, false)
+}
+
 // StartConcurrent is like Start, but shares the cluster with other tests that called it. Such a test must not disrupt
 // Kubernetes nodes or the operator, and its system must have the same chart settings as theirs.
 func (s *Shard) StartConcurrent(t *testing.T, system System) *Test {

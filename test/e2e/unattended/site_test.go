@@ -66,7 +66,7 @@ func start(t *testing.T, name string, spares int, automatic bool) *site {
 	garage := framework.GarageFastClock().WithValues(value)
 
 	shard := &framework.Shard{Name: name, Nodes: 1 + len(serverNodes) + spares, Bare: true}
-	s := &site{Test: shard.Start(t, nats)}
+	s := &site{Test: shard.StartAlone(t, nats)}
 	s.Must(s.LoadImages(s.Context(), append(garage.Images(s.Box), images.Ledger)...))
 	for _, node := range spareNodes[:spares] {
 		s.Must(s.Cluster.StopNode(s.Context(), node))
