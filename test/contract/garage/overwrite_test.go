@@ -4,7 +4,9 @@ package garage
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -13,22 +15,86 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
+// overwriteAttempts is the number of objects on which a row tries to hit the last step of an overwrite.
+const overwriteAttempts = 1000
+
+// Sizes for objectBody. These servers store less than 3,072 bytes inline, and anything else in blocks of 64 KiB.
+const (
+	oneBlock  = 4096
+	twoBlocks = 64 << 10
+)
+
 // overwriteRows covers a defect of Garage that the guarantees describe.
 func overwriteRows() []group {
 	return []group{{name: "overwrites", setup: setup{nodes: 3, laidOut: true}, rows: []row{
 		{name: "an interrupted one can delete the object", pitfalls: []int{30}, realOnly: true, run: interruptedOverwrite},
+		{name: "a node that missed it restores no data", pitfalls: []int{30}, realOnly: true, run: missedOverwrite},
 	}}}
 }
 
-// interruptedOverwrite disconnects from each overwrite after a delay. The delay grows while the request fails and
-// shrinks when it succeeds, so it stays near the request's last step.
 func interruptedOverwrite(l fixture) {
-	const attempts = 1000
-	servers := l.cluster.(realCluster)
-	server := servers.Cluster[0]
-	bucket := must.Return(realgarage.NewBucket(l.Context(), server, "overwrites"))(l)
-	must.Succeed(l, servers.awaitBucketAccess(l.T, 0, bucket))
+	servers := l.cluster.(realCluster).Cluster
+	bucket := l.newBucket("overwrites")
 
+	l.expectOverwriteToDelete(bucket, servers, func(attempt int) string {
+		key := fmt.Sprint("o", attempt)
+		must.Succeed(l, bucket.Put(l.Context(), servers[0], key, objectBody(oneBlock, key, "old")))
+		return key
+	})
+}
+
+// missedOverwrite uses objects of two blocks. Garage serves a first block until it deletes the file, ten minutes later.
+func missedOverwrite(l fixture) {
+	const absent = 2
+	servers := l.cluster.(realCluster).Cluster
+	bucket := l.newBucket("missed")
+	keyOf := func(attempt int) string { return fmt.Sprint("m", attempt) }
+	for attempt := range overwriteAttempts {
+		key := keyOf(attempt)
+		must.Succeed(l, bucket.Put(l.Context(), servers[absent], key, objectBody(twoBlocks, key, "old")))
+	}
+
+	must.Succeed(l, l.stop(absent))
+	key := l.expectOverwriteToDelete(bucket, servers[:absent], keyOf)
+	must.Succeed(l, l.start(absent))
+
+	l.each("the download ends early", l.all(), func(i int) bool {
+		_, err := bucket.Get(l.Context(), servers[i], key)
+		return errors.Is(err, io.ErrUnexpectedEOF)
+	})
+
+	must.Succeed(l, bucket.Put(l.Context(), servers[0], key, objectBody(twoBlocks, key, "new")))
+	for i, server := range servers {
+		if _, err := bucket.Get(l.Context(), server, key); err != nil {
+			l.Errorf("node %d after the repeated overwrite: err = %v, want nil", i, err)
+		}
+	}
+}
+
+// objectBody returns unique content of a little more than size bytes.
+func objectBody(size int, key, version string) []byte {
+	return fmt.Append(make([]byte, size), key, version)
+}
+
+// newBucket creates a bucket, and waits until every node serves it.
+func (l fixture) newBucket(name string) realgarage.Bucket {
+	l.Helper()
+	servers := l.cluster.(realCluster)
+	bucket := must.Return(realgarage.NewBucket(l.Context(), servers.Cluster[0], name))(l)
+	for i := range l.nodes {
+		must.Succeed(l, servers.awaitBucketAccess(l.T, i, bucket))
+	}
+	return bucket
+}
+
+// expectOverwriteToDelete overwrites one existing object after another until one is gone from the servers, and returns
+// its key. It disconnects from each overwrite after a delay. The delay grows while the request fails and shrinks when
+// it succeeds, so it stays near the request's last step.
+func (l fixture) expectOverwriteToDelete(
+	bucket realgarage.Bucket, servers realgarage.Cluster, existingKey func(attempt int) string,
+) string {
+	l.Helper()
+	server := servers[0]
 	isGone := func(server *realgarage.Server, key string) bool {
 		_, err := bucket.Get(l.Context(), server, key)
 		return err != nil && strings.Contains(err.Error(), "NoSuchKey")
@@ -36,11 +102,10 @@ func interruptedOverwrite(l fixture) {
 	var interrupted []string
 	delay := 10 * time.Millisecond
 
-	for attempt := range attempts {
-		key := fmt.Sprint("o", attempt)
-		must.Succeed(l, bucket.Put(l.Context(), server, key, fmt.Append(make([]byte, 4096), key, "old")))
+	for attempt := range overwriteAttempts {
+		key := existingKey(attempt)
 		ctx, cancel := context.WithTimeout(l.Context(), delay)
-		err := bucket.Put(ctx, server, key, fmt.Append(make([]byte, 4096), key, "new"))
+		err := bucket.Put(ctx, server, key, objectBody(oneBlock, key, "new"))
 		cancel()
 		if err == nil {
 			delay = delay * 3 / 4
@@ -59,13 +124,14 @@ func interruptedOverwrite(l fixture) {
 		// A replica that has not seen the new version as complete can bring the old one back.
 		hasReturned := false
 		for end := l.now().Add(3 * time.Second); !hasReturned && l.now().Before(end); l.wait(pollInterval) {
-			hasReturned = slices.ContainsFunc(servers.Cluster, func(s *realgarage.Server) bool { return !isGone(s, key) })
+			hasReturned = slices.ContainsFunc(servers, func(s *realgarage.Server) bool { return !isGone(s, key) })
 		}
 		if !hasReturned {
 			l.Logf("%s is gone after %d overwrites", key, attempt+1)
-			return
+			return key
 		}
 	}
 
-	l.Errorf("none of %d overwrites deleted the object; if Garage is fixed, update the guarantees", attempts)
+	l.Fatalf("none of %d overwrites deleted the object; if Garage is fixed, update the guarantees", overwriteAttempts)
+	return ""
 }
