@@ -170,8 +170,8 @@ func TestStreamRecoversFromALostServerAndCorruptRaftStateByHand(t *testing.T) {
 	defer page.Body.Close()
 	l.Expect(io.ReadAll(page.Body)).To(gomega.ContainSubstring(`"stream_raft_group": %q`, filepath.Base(raftDir)))
 
+	l.Must(os.Rename(raftDir, filepath.Join(l.stores["demo-2"], "..", filepath.Base(raftDir))))
 	l.stop("demo-2")
-	l.Must(os.Rename(raftDir, filepath.Join(l.TempDir(), "raft")))
 	l.kubelet.MarkSchedulable("demo-2-0")
 
 	l.expectSurvivorsServe(count)
