@@ -170,7 +170,9 @@ func TestStreamRecoversFromALostServerAndCorruptRaftStateByHand(t *testing.T) {
 	defer page.Body.Close()
 	l.Expect(io.ReadAll(page.Body)).To(gomega.ContainSubstring(`"stream_raft_group": %q`, filepath.Base(raftDir)))
 
-	l.Must(os.Rename(raftDir, filepath.Join(l.stores["demo-2"], "..", filepath.Base(raftDir))))
+	store := l.kubelet.Dir("demo-2-0", "/data/jetstream")
+	group := filepath.Base(raftDir)
+	l.Must(os.Rename(filepath.Join(store, "jetstream/$SYS/_js_", group), filepath.Join(store, group)))
 	l.stop("demo-2")
 	l.kubelet.MarkSchedulable("demo-2-0")
 
