@@ -76,8 +76,8 @@ func (s *Shard) Start(t *testing.T, system System) *Test {
 	return s.begin(t, system, false)
 }
 
-// StartAlone is like Start, but no other test of the package runs meanwhile. It is for a shard's only test, if that
-// needs most of the machine.
+// StartAlone is like Start, but no other test of the package runs meanwhile. It is for a shard's only test, if
+// several such clusters at once would overload a slow machine.
 func (s *Shard) StartAlone(t *testing.T, system System) *Test {
 	t.Helper()
 	s.pending.Add(1)
