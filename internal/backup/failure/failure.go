@@ -41,6 +41,13 @@ func Reason(err error) task.Reason {
 	return classified.reason
 }
 
+type finalError struct{ error }
+
+func (e finalError) Unwrap() error { return e.error }
+
+// Final returns an error that Retry does not retry.
+func Final(err error) error { return finalError{err} }
+
 // Status returns the HTTP status of the response that caused err, or 0. JetStream errors use the same codes.
 func Status(err error) int {
 	var response interface{ HTTPStatusCode() int }
@@ -83,7 +90,8 @@ func isPermanent(err error) bool {
 	case task.Corrupt, task.RunNotFound, task.WouldOverwrite, task.NoRoom:
 		return true
 	default:
-		return isRefusedByVolume(err) || isRefusedByServer(err)
+		_, isFinal := errors.AsType[finalError](err)
+		return isFinal || isRefusedByVolume(err) || isRefusedByServer(err)
 	}
 }
 

@@ -42,6 +42,7 @@ func TestOnlyAStreamWithoutClientWritesIsReplaced(t *testing.T) {
 			replace: false,
 			putBack: true,
 		},
+		"untouched":          {Stream: Stream{Untouched: true, Messages: 1}, replace: true, putBack: false},
 		"partial, no leader": {Stream: Stream{Partial: true, Leaderless: true}, replace: false, putBack: true},
 		"filled by its origin": {
 			Stream:  Stream{Messages: 1, WasUnused: true, Origins: restored},

@@ -18,8 +18,10 @@ type Stream struct {
 	LastWrite, Copied time.Time
 	// Leaderless means that the state is that of one member, which may be behind or have an empty disk.
 	Leaderless bool
-	// Partial and Restored mean that this restore has begun or finished writing the stream.
+	// Partial means that a restore of the same copy has begun writing the stream, and Restored that this one has finished.
 	Partial, Restored bool
+	// Untouched means that a restore of the same copy wrote the stream, and no client has published or consumed since.
+	Untouched bool
 	// WasUnused is true if the stream had no message before any stream was restored.
 	WasUnused, HasSubjects bool
 	// Origins is true for each source or mirror whose origin is restored too.
@@ -33,14 +35,14 @@ func (s Stream) IsUnused() bool {
 	return !s.Leaderless && s.Messages == 0 && s.LastSequence < max(s.FirstSequence, 1)
 }
 
-// MayReplace allows an acknowledged target, an unused one, and one to which no client has written: a partial restore,
-// or a stream without subjects that has only just taken messages from restored origins.
+// MayReplace allows an acknowledged target, an unused one, and one to which no client has written: a partial or
+// untouched restore, or a stream without subjects that has only just taken messages from restored origins.
 func (s Stream) MayReplace(isAcknowledged bool) bool {
 	hasNewMessages := s.Messages > 0 && s.LastWrite.After(s.Copied)
 	isUnwritten := s.Partial && !s.Leaderless && !hasNewMessages
 	hasOnlyRestoredOrigins := len(s.Origins) > 0 && !slices.Contains(s.Origins, false)
 	isDerived := s.WasUnused && !s.HasSubjects && hasOnlyRestoredOrigins
-	return isAcknowledged || s.IsUnused() || isUnwritten || isDerived
+	return isAcknowledged || s.IsUnused() || isUnwritten || s.Untouched || isDerived
 }
 
 // MayPutBack reports whether a failed restore may bring back the earlier stream. It must not if the earlier stream

@@ -17,7 +17,8 @@ const (
 
 // allowedSubjects returns the subjects to which a Job publishes. Without streams to restore, they change nothing.
 func allowedSubjects(domain string, restored []task.Target) (subjects []string) {
-	requests := []string{"STREAM.LIST", "STREAM.INFO.*", "INFO"} // a restore checks origins, followers and limits
+	// A restore checks origins, followers and limits, and compares the consumers.
+	requests := []string{"STREAM.LIST", "STREAM.INFO.*", "INFO", "CONSUMER.NAMES.*", "CONSUMER.LIST.*"}
 	subjects = []string{"$JS.SNAPSHOT.ACK.>"}
 	if len(restored) == 0 {
 		requests = []string{

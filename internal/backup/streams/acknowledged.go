@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"slices"
 
 	"github.com/nats-io/jsm.go/backup"
 	"github.com/nats-io/nats-server/v2/server"
@@ -110,8 +111,9 @@ func (a *acknowledged) addDeadLetters(entry *backup.Consumer) (err error) {
 }
 
 // findDeadLetters reads the whole archive if it can have any, so call it before the target is deleted.
-func (a *archive) findDeadLetters(ctx context.Context) error {
-	if a.legacy || !drains(a.Config) || a.State.Consumers == 0 {
+func (a *archive) findDeadLetters(ctx context.Context, consumers []savedConsumer) error {
+	limitsDeliveries := func(c savedConsumer) bool { return c.config().number("max_deliver") > 0 }
+	if a.legacy || !drains(a.Config) || !slices.ContainsFunc(consumers, limitsDeliveries) {
 		return nil
 	}
 	return a.read(ctx, a.done.read)

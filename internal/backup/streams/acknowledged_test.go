@@ -51,7 +51,7 @@ func TestOnlyMessagesThatTheCopyAcknowledgesMayBeGone(t *testing.T) {
 	stored := func() uint64 { return must.Get(client.describe(t.Context(), "QUEUE")).State.Msgs }
 	found := func() int64 { return must.Get(r.surveyTarget(t.Context(), a.Config, done)).alive }
 
-	must.Do(client.send(t.Context(), a, a.Config, edits{}))
+	must.Get(client.send(t.Context(), a, a.Config, edits{}, &expectation{stream: "QUEUE"}))
 	g.Eventually(stored, time.Minute).Should(gomega.BeEquivalentTo(3))
 	g.Expect(found()).To(gomega.BeEquivalentTo(5))
 

@@ -41,6 +41,7 @@ const (
 	codeNotAssigned    = 10048
 	codeStreamNotFound = 10059
 	codeRestoreFailed  = 10062
+	codeStreamOffline  = 10118
 	codeNameInUse      = 10130
 )
 
@@ -51,7 +52,8 @@ type Client struct {
 	damaged   map[string][]string
 	suspected []string
 	// A cluster keeps the name of a stream whose restore failed, and of one that it cannot load, but reports both as not
-	// found. begun has the streams that this client began to restore, and unloaded has the other such names that it met.
+	// found. begun has the streams that this client has deleted or begun to restore, and unloaded has the other such
+	// names that it met.
 	begun, unloaded sync.Map
 	// account caches the result of accountInfo.
 	account     *api.JetStreamAccountStats
@@ -127,7 +129,11 @@ func (c *Client) request(ctx context.Context, subject string, body []byte, respo
 	reply, err := c.conn.RequestWithContext(ctx, subject, body)
 	if err != nil {
 		// A denied request only times out. The connection has the reason.
-		return failure.New(task.SourceFailed, "request to %s: %w", subject, cmp.Or(c.conn.LastError(), err))
+		cause := cmp.Or(c.conn.LastError(), err)
+		if !errors.Is(cause, nats.ErrPermissionViolation) && !c.conn.IsClosed() {
+			cause = unansweredError{cause}
+		}
+		return failure.New(task.SourceFailed, "request to %s: %w", subject, cause)
 	}
 	if len(reply.Data) == 0 {
 		return nil
@@ -163,23 +169,31 @@ var errNoLeader = failure.New(task.SourceFailed, "the stream has no leader")
 func (d *description) isLeaderless() bool { return d.Cluster != nil && d.Cluster.text("leader") == "" }
 
 // describe returns nil if the stream does not exist. It waits for an election, but the result can still be leaderless.
-func (c *Client) describe(ctx context.Context, stream string) (*description, error) {
-	var found description
-	err := failure.Retry(ctx, func() error {
-		found = description{}
-		err := c.call(ctx, "STREAM.INFO."+stream, nil, &found)
-		if err == nil && found.isLeaderless() {
+func (c *Client) describe(ctx context.Context, stream string) (found *description, err error) {
+	err = failure.Retry(ctx, func() (err error) {
+		found, err = c.describeOnce(ctx, stream)
+		if found != nil && found.isLeaderless() {
 			return errNoLeader
 		}
 		return err
 	})
+	if errors.Is(err, errNoLeader) {
+		return found, nil
+	}
+	return found, err
+}
+
+// describeOnce returns nil if the stream does not exist, or if the request fails.
+func (c *Client) describeOnce(ctx context.Context, stream string) (*description, error) {
+	var found description
+	err := c.call(ctx, "STREAM.INFO."+stream, nil, &found)
 	if hasCode(err, codeStreamNotFound) {
 		return nil, nil
 	}
-	if errors.Is(err, errNoLeader) {
-		return &found, nil
+	if err != nil {
+		return nil, err
 	}
-	return &found, err
+	return &found, nil
 }
 
 // Names returns the names of the account's streams, including those that are offline.

@@ -2,6 +2,7 @@ package streams
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -210,6 +211,13 @@ func (r *Restore) Origins() (origins []*Restore) {
 	return origins
 }
 
+// mayExpire reports whether the copy can have messages that expire as they are restored.
+func (r *Restore) mayExpire() bool {
+	config := r.archived.Config
+	isOld := r.newSurvey(config).isExpired(time.Since(r.archived.State.FirstTime), "")
+	return !r.isRenamed() && (isOld || config["allow_msg_ttl"] == true)
+}
+
 // predict returns the effects on this stream. It downloads the archive only if there can be any.
 func (r *Restore) predict(ctx context.Context) ([]task.Item, error) {
 	var effects []task.Item
@@ -220,8 +228,7 @@ func (r *Restore) predict(ctx context.Context) ([]task.Item, error) {
 		return nil, nil
 	}
 
-	mayExpire := config["allow_msg_ttl"] == true || found.isExpired(time.Since(r.archived.State.FirstTime), "")
-	if mayExpire || config["sources"] != nil {
+	if r.mayExpire() || config["sources"] != nil {
 		space, err := r.Repository.Reserve(ctx, legacyScratch(r.Item))
 		if err != nil {
 			return nil, err
@@ -353,12 +360,17 @@ func (r *Restore) checkFollower(live *description) (effects []task.Item) {
 // ReadBack counts the messages of the copy that the target has or does not need, once it has connected to its restored
 // origins. It returns task.Differs for any other difference.
 func (r *Restore) ReadBack(ctx context.Context) (int64, error) {
+	_, incomplete := r.Client.awaitComplete(ctx, r.expected) // a server may have restarted since the transfer
+	if incomplete != nil && failure.Reason(incomplete) != task.Differs {
+		return 0, incomplete
+	}
+
 	current, unconnected, err := r.awaitOrigins(ctx)
 	if err != nil {
 		return 0, err
 	}
 	if current == nil {
-		return 0, nil
+		return 0, incomplete
 	}
 
 	// The server removes expired messages only after a while.
@@ -386,7 +398,7 @@ func (r *Restore) ReadBack(ctx context.Context) (int64, error) {
 	} else if unconnected != "" {
 		err = failure.New(task.Differs, "it has not connected to %s", unconnected)
 	}
-	return found.alive, err
+	return found.alive, cmp.Or(incomplete, err)
 }
 
 // surveyTarget reads a snapshot of the target, and counts the acknowledged messages whether it has them or not. The

@@ -1,31 +1,31 @@
 package streams
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"maps"
-	"net/http"
 	"strings"
-
-	"github.com/nats-io/jsm.go/backup"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/overwrite"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // Keys in the metadata of streams and consumers.
 const (
 	// restoringKey has the ID of the restore that is writing the stream. A standalone server keeps a partial stream.
+	// The JetStream controller leaves a stream with this key alone.
 	restoringKey = "backup.holdfast.dev/restoring"
 	// restoredKey replaces restoringKey when the stream is complete.
 	restoredKey = "backup.holdfast.dev/restored"
+	// copyKey identifies the archive, so that another restore of it can continue where this one has ended.
+	copyKey = "backup.holdfast.dev/copy"
 
 	// The JetStream controller's marker. The identity outlives a resource, and the owner is its UID.
 	markerPrefix = "jetstream.nats.mikluko.io/"
@@ -59,13 +59,25 @@ type Restore struct {
 	Peers map[string]*Restore
 
 	archived description
+	// consumers are those of the archive, and expected is what the target must have in the end.
+	consumers []savedConsumer
+	expected  expectation
 	// origins has the last sequence of each origin that is or was restored.
 	origins map[string]uint64
 	// wasUnused is true if the target had no message before any stream was restored.
 	wasUnused bool
+	// wasUntouched is the result of the last check of mayReplace. See overwrite.Stream.Untouched.
+	wasUntouched bool
 }
 
 func (r *Restore) isRenamed() bool { return r.Target.As != r.Item.Name }
+
+func (r *Restore) copyID() string { return digest.Of(r.Item.Files) }
+
+// isFromCopy reports whether a stream, which may be nil, was written by any restore of the same copy.
+func (r *Restore) isFromCopy(d *description) bool {
+	return d != nil && d.Config.child("metadata")[copyKey] == r.copyID()
+}
 
 // facts describes a stream, which may be nil, for the decisions about it.
 func (r *Restore) facts(d *description) overwrite.Stream {
@@ -73,16 +85,34 @@ func (r *Restore) facts(d *description) overwrite.Stream {
 		return overwrite.Stream{}
 	}
 	metadata := d.Config.child("metadata")
+	isPartial := metadata[restoringKey] == r.ID || metadata[restoringKey] != nil && r.isFromCopy(d)
 	s := overwrite.Stream{
 		Messages: d.State.Msgs, FirstSequence: uint64(d.Config.number("first_seq")), LastSequence: d.State.LastSeq,
 		LastWrite: d.State.LastTime, Copied: r.Item.Finished, Leaderless: d.isLeaderless(),
-		Partial: metadata[restoringKey] == r.ID, Restored: metadata[restoredKey] == r.ID,
+		Partial: isPartial, Restored: metadata[restoredKey] == r.ID,
 		WasUnused: r.wasUnused, HasSubjects: d.Config["subjects"] != nil, Holder: metadata.text(clusterKey),
 	}
 	for _, link := range linksOf(d.Config) {
 		s.Origins = append(s.Origins, r.peer(link) != nil)
 	}
 	return s
+}
+
+// mayReplace reports whether the stream, which may be nil, can be deleted without a further acknowledgement.
+func (r *Restore) mayReplace(ctx context.Context, current *description) (bool, error) {
+	facts := r.facts(current)
+	r.wasUntouched = false
+	if facts.MayReplace(r.Target.Overwrite) || !r.isFromCopy(current) {
+		return facts.MayReplace(r.Target.Overwrite), nil
+	}
+
+	err := patiently(ctx, func() error {
+		t, err := r.Client.readTarget(ctx, r.Target.As)
+		r.wasUntouched = err == nil && r.isFromCopy(t.description) && r.expected.isUntouched(t)
+		return err
+	})
+	facts.Untouched = r.wasUntouched
+	return facts.MayReplace(r.Target.Overwrite), err
 }
 
 // Conflicts returns the effects of the restore on this stream, and the target with its current size if that has data
@@ -93,7 +123,7 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 			"under another name. Restore into 2.15 or later", r.Client.conn.ConnectedServerVersion())
 	}
 
-	current, err := r.Client.describe(ctx, r.Target.As)
+	current, err := r.Client.awaitLeader(ctx, r.Target.As)
 	if err != nil {
 		return nil, err
 	}
@@ -101,12 +131,17 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 		return nil, err
 	}
 
-	r.archived, err = fetchDescription(ctx, r.Repository, r.Item)
-	if err != nil {
+	if err := r.readCopy(ctx, current); err != nil {
 		return nil, err
 	}
 	if r.facts(current).Restored {
 		return nil, nil
+	}
+
+	r.wasUnused = r.wasUnused || current != nil && r.facts(current).IsUnused()
+	mayReplace, err := r.mayReplace(ctx, current)
+	if err != nil {
+		return nil, err
 	}
 
 	// The predictions for other streams assume that this one can be restored.
@@ -130,24 +165,49 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 	_, isUnloaded := r.Client.unloaded.Load(r.Target.As)
 	if current != nil {
 		isUnloaded = false
-		r.wasUnused = r.wasUnused || r.facts(current).IsUnused()
 		target.Entries = int64(current.State.Msgs)
 		target.Bytes = int64(current.State.Bytes)
 	}
-	if isUnloaded || !r.facts(current).MayReplace(r.Target.Overwrite) {
+	if isUnloaded || !mayReplace {
 		conflicts = append(conflicts, target)
 	}
 	return conflicts, err
 }
 
-// Apply restores the stream, unless an earlier attempt did. It checks the archive before it deletes the target.
+// readCopy reads the description and the consumers of the copy.
+func (r *Restore) readCopy(ctx context.Context, current *description) error {
+	space, err := r.Repository.Reserve(ctx, legacyScratch(r.Item))
+	if err != nil {
+		return err
+	}
+	defer space.Release()
+
+	a, err := fetch(ctx, r.Repository, r.Item)
+	if err != nil {
+		return err
+	}
+	defer a.close()
+
+	r.archived = a.description
+	r.consumers, err = a.readConsumers(ctx, r.Repository.ScratchDir())
+	r.expected = expect(r.Target.As, r.Item.LastSequence, r.consumers)
+	if current != nil { // in case that an earlier attempt has restored it
+		r.expected.activated = current.Created
+	}
+	return err
+}
+
+// Apply restores the stream, unless an earlier attempt did. It checks the archive before it deletes any messages.
 func (r *Restore) Apply(ctx context.Context) error {
-	current, err := r.Client.describe(ctx, r.Target.As)
+	current, err := r.Client.awaitLeader(ctx, r.Target.As)
 	if err != nil {
 		return err
 	}
 	if r.facts(current).Restored {
 		return nil
+	}
+	if r.isAlreadyComplete(ctx, current) {
+		return r.finish(ctx, current.Config, true /* isComplete */)
 	}
 
 	space, err := r.reserve(ctx, current)
@@ -162,7 +222,44 @@ func (r *Restore) Apply(ctx context.Context) error {
 	}
 	defer a.close()
 
+	if err := r.checkArchive(ctx, a, current); err != nil {
+		return err
+	}
+	if err := a.findDeadLetters(ctx, r.consumers); err != nil {
+		return err
+	}
+
 	config := r.Client.withRoomForConsumers(ctx, a, r.config(a.Config, current))
+	err = r.replaceOrPutBack(ctx, a, config, current)
+	if err != nil && failure.Reason(err) != task.Differs {
+		return err
+	}
+	finishErr := r.finish(ctx, a.Config, err == nil)
+	return cmp.Or(err, finishErr)
+}
+
+// isAlreadyComplete reports whether another restore of the copy has left nothing to do. That is never assumed of a
+// stream with origins, because its origins may be replaced.
+func (r *Restore) isAlreadyComplete(ctx context.Context, current *description) bool {
+	if !r.isFromCopy(current) || r.Target.Overwrite || len(linksOf(current.Config)) > 0 {
+		return false
+	}
+	if current.Config.child("metadata")[restoredKey] == nil || int64(current.State.Msgs) != r.Item.Entries {
+		return false
+	}
+
+	t, err := r.Client.readTarget(ctx, r.Target.As)
+	lacking := r.expected.compare(t, r.expected.activated) // a consumer that has expired since must return
+	return err == nil && r.expected.isUntouched(t) && len(lacking.lost)+len(lacking.pending) == 0
+}
+
+// checkArchive reads the whole archive if the target has something to lose, or if messages can expire. Otherwise the
+// transfer checks the archive, and ends before the server completes a damaged one.
+func (r *Restore) checkArchive(ctx context.Context, a *archive, current *description) error {
+	if r.facts(current).IsUnused() && !r.mayExpire() {
+		return nil
+	}
+
 	found, err := r.examine(ctx, a)
 	if err != nil {
 		return err
@@ -170,19 +267,17 @@ func (r *Restore) Apply(ctx context.Context) error {
 	if expiry := r.expiry(found); found.expired > 0 && !r.Accepts(expiry) {
 		return failure.New(task.WouldOverwrite, "%s", expiry.Problem)
 	}
+	return nil
+}
 
-	if err := a.findDeadLetters(ctx); err != nil {
-		return err
-	}
-	if err := r.replaceOrPutBack(ctx, a, config, current); err != nil {
-		return err
-	}
-	return failure.Retry(ctx, func() error { return r.finish(ctx, a.Config) })
+// needsSnapshot reports whether the stream, which may be nil, is more than the result of an earlier attempt.
+func (r *Restore) needsSnapshot(current *description) bool {
+	return current != nil && !r.facts(current).Partial && !r.wasUntouched
 }
 
 // reserve reserves the scratch space for the archive, and for the snapshot of replaceOrPutBack.
 func (r *Restore) reserve(ctx context.Context, current *description) (*repository.Reservation, error) {
-	if current == nil || current.State.Bytes == 0 || r.facts(current).Partial {
+	if !r.needsSnapshot(current) || current.State.Bytes == 0 {
 		return r.Repository.Reserve(ctx, legacyScratch(r.Item))
 	}
 	space, err := r.Repository.Reserve(ctx, legacyScratch(r.Item)+int64(current.State.Bytes))
@@ -197,7 +292,7 @@ func (r *Restore) reserve(ctx context.Context, current *description) (*repositor
 func (r *Restore) replaceOrPutBack(ctx context.Context, a *archive, config object, current *description) error {
 	var previous *archive
 	var err error
-	if current != nil && !r.facts(current).Partial {
+	if r.needsSnapshot(current) {
 		previous, err = r.Client.snapshot(ctx, r.Repository, scope{stream: r.Target.As, addsReplaced: r.Target.Overwrite})
 		if failure.Reason(err) == task.NoRoom || failure.IsFull(err) {
 			return failure.New(task.NoRoom, "taking the snapshot from which %s could be put back: %w", r.Target.As, err)
@@ -214,19 +309,42 @@ func (r *Restore) replaceOrPutBack(ctx context.Context, a *archive, config objec
 		r.Client.unloaded.Store(r.Target.As, true)
 		err = failure.New(task.WouldOverwrite, "%s exists, but no server has loaded it", r.Target.As)
 	}
-	if err == nil {
-		return nil
-	}
-	if previous == nil || ctx.Err() != nil {
+	if err == nil || ctx.Err() != nil {
 		return err
+	}
+
+	// A stream that lacks only a consumer or a setting is worth keeping, unless the earlier stream had messages.
+	if failure.Reason(err) == task.Differs && (previous == nil || r.facts(current).IsUnused()) {
+		return err
+	}
+	if previous == nil {
+		return r.removePartial(ctx, err)
 	}
 	return r.putBack(ctx, previous, err)
 }
 
+// removePartial deletes the part of a stream that a standalone server keeps after a failed transfer. It returns the
+// cause.
+func (r *Restore) removePartial(ctx context.Context, cause error) error {
+	current, err := r.Client.describeOnce(ctx, r.Target.As)
+	facts := r.facts(current)
+	if err == nil && facts.Partial && facts.MayReplace(false /* isAcknowledged */) {
+		err = r.deleteTarget(ctx)
+	}
+	if err != nil {
+		slog.Warn("A part of the stream may remain", "stream", r.Target.As, "error", err)
+	}
+	return cause
+}
+
 // putBack restores the target's snapshot, and returns the cause with the outcome.
 func (r *Restore) putBack(ctx context.Context, previous *archive, cause error) error {
-	if err := previous.findDeadLetters(ctx); err != nil {
-		slog.Warn("The earlier stream may lose its dead letters", "stream", r.Target.As, "error", err)
+	consumers, err := previous.readConsumers(ctx, r.Repository.ScratchDir())
+	if err == nil {
+		err = previous.findDeadLetters(ctx, consumers)
+	}
+	if err != nil {
+		slog.Warn("The earlier stream may lose consumers or dead letters", "stream", r.Target.As, "error", err)
 	}
 
 	current, err := r.Client.describe(ctx, r.Target.As)
@@ -234,11 +352,13 @@ func (r *Restore) putBack(ctx context.Context, previous *archive, cause error) e
 		return cause
 	}
 	config := r.Client.withRoomForConsumers(ctx, previous, previous.Config)
+	expected := expect(r.Target.As, previous.State.LastSeq, consumers)
 	err = failure.Retry(ctx, func() error {
 		if err := r.deleteTarget(ctx); err != nil {
 			return err
 		}
-		return r.Client.send(ctx, previous, config, edits{})
+		_, err := r.Client.send(ctx, previous, config, edits{}, &expected)
+		return err
 	})
 	if err == nil && config["max_consumers"] != previous.Config["max_consumers"] {
 		err = failure.Retry(ctx, func() error {
@@ -264,83 +384,31 @@ func (r *Restore) open(ctx context.Context) (*archive, error) {
 	return convert(ctx, r.Repository, a)
 }
 
-// config returns the configuration with which the stream is written.
-func (r *Restore) config(archived object, current *description) object {
-	config := maps.Clone(archived)
-	config["name"] = r.Target.As
-	config["max_msg_size"] = unlimited // the stream may have messages from before its limit was lowered
-	metadata := r.removeOwner(config)
-	delete(metadata, restoredKey)
-	metadata[restoringKey] = r.ID
-	if r.isRenamed() {
-		r.detach(config)
-	}
-
-	if current == nil {
-		return config
-	}
-	// The existing stream shows what suits this cluster, and which resource manages the name.
-	config["num_replicas"] = current.Config["num_replicas"]
-	config["placement"] = current.Config["placement"]
-	if marked := current.Config.child("metadata"); marked.text(identityKey) != "" {
-		maps.DeleteFunc(metadata, isMarker)
-		for key, value := range marked {
-			if isMarker(key, value) {
-				metadata[key] = value
-			}
-		}
-	}
-	return config
-}
-
-// detach keeps a copy apart from the live streams. A mirror or sources would repeat what happened after the backup, and
-// could share the original's consumer. Its messages do not expire, so that an old backup can be read.
-func (r *Restore) detach(config object) {
-	r.moveSubjects(config, "subjects")
-	if kind, bucket := r.newBucket(); kind != "" && config["mirror"] != nil {
-		config["subjects"] = []string{kind + bucket + ".>"}
-	}
-	for _, field := range []string{"republish", "sources", "mirror", "mirror_direct", "max_age"} {
-		delete(config, field)
-	}
-}
-
-func isMarker(key string, _ any) bool { return strings.HasPrefix(key, markerPrefix) }
-
-// removeOwner edits and returns the metadata of a stream or consumer. A resource of the same identity can then reclaim
-// the object, whatever its UID. A copy under another name belongs to no resource.
-func (r *Restore) removeOwner(config object) map[string]any {
-	metadata := map[string]any{}
-	maps.Copy(metadata, config.child("metadata"))
-	delete(metadata, ownerKey)
-	if r.isRenamed() {
-		maps.DeleteFunc(metadata, isMarker)
-	}
-	config["metadata"] = metadata
-	return metadata
-}
-
 // errNameInUse is worth a retry, unlike the server's error: the stream's resource may be creating it at that moment.
 var errNameInUse = failure.New(task.SourceFailed, "the server reports that the name is in use")
 
-// replace deletes the target and sends the archive. It adapts the configuration if the server refuses it.
+// replace deletes the target, sends the archive, and compares the two. It adapts the configuration if the server
+// refuses it.
 func (r *Restore) replace(ctx context.Context, a *archive, config object) (err error) {
 	for range maxAdaptations {
 		if err = r.deleteTarget(ctx); err != nil {
 			return err
 		}
-		err = r.Client.send(ctx, a, config, r.edits(a, config))
+		changes := r.edits(a, config)
+		var restored target
+		restored, err = r.Client.send(ctx, a, config, changes, &r.expected)
 		if hasCode(err, codeNameInUse) {
 			return errNameInUse
 		}
 		if err == nil {
-			return nil
+			return r.checkSettings(restored, a, config, changes)
+		}
+		if strings.Contains(err.Error(), "exceeds maximum payload size") {
+			return failure.Final(fmt.Errorf("%w. Raise max_payload, which is %d", err, r.Client.conn.MaxPayload()))
 		}
 		if strings.Contains(err.Error(), "maximum consumers limit") {
-			advice := fmt.Sprintf("%v. Raise the account's limit or the server's default_max_consumers to %d", err,
-				a.State.Consumers)
-			// The server's own status would make failure.Retry send the archive again.
-			return failure.Wrap(task.SourceFailed, &apiError{Status: http.StatusBadRequest, Description: advice})
+			return failure.Final(fmt.Errorf("%w. Raise the account's limit or the server's default_max_consumers to %d",
+				err, a.State.Consumers))
 		}
 		if adapted := r.adapt(config, err); !adapted {
 			return err
@@ -350,154 +418,77 @@ func (r *Restore) replace(ctx context.Context, a *archive, config object) (err e
 	return err
 }
 
+// checkSettings fails if the server has accepted a setting without keeping it. Another transfer would not help.
+func (r *Restore) checkSettings(restored target, a *archive, config object, changes edits) error {
+	if a.legacy { // the server takes the settings from the archive's own files
+		return nil
+	}
+	changed := r.expected.changedSettings(restored, config, changes.consumer)
+	if len(changed) > 0 {
+		return failure.Final(failure.New(task.Differs, "the server has changed the setting %s", msgfmt.Names(changed)))
+	}
+	return nil
+}
+
 // deleteTarget deletes the stream, after checking once more that it may be replaced.
 func (r *Restore) deleteTarget(ctx context.Context) error {
-	current, err := r.Client.describe(ctx, r.Target.As)
-	if err != nil {
-		return err
-	}
+	return patiently(ctx, func() error {
+		current, err := r.Client.awaitLeader(ctx, r.Target.As)
+		if err != nil {
+			return err
+		}
 
-	// A cluster can keep the name of a stream that it reports as not found. See Client.begun.
-	_, begun := r.Client.begun.Load(r.Target.As)
-	if current == nil && !begun && !r.Target.Overwrite {
+		// A cluster can keep the name of a stream that it reports as not found. See Client.begun.
+		_, begun := r.Client.begun.Load(r.Target.As)
+		if current == nil && !begun && !r.Target.Overwrite {
+			return nil
+		}
+		mayReplace, err := r.mayReplace(ctx, current)
+		if err != nil {
+			return err
+		}
+		if !mayReplace {
+			return failure.New(task.WouldOverwrite, "%s has received messages or lost its leader during the restore",
+				r.Target.As)
+		}
+
+		if current != nil {
+			slog.Info("Deleting the existing stream", "stream", r.Target.As, "messages", current.State.Msgs)
+		}
+		r.Client.begun.Store(r.Target.As, true)
+		if err := r.Client.call(ctx, "STREAM.DELETE."+r.Target.As, nil, nil); !hasCode(err, codeStreamNotFound) {
+			return err
+		}
 		return nil
-	}
-	if !r.facts(current).MayReplace(r.Target.Overwrite) {
-		return failure.New(task.WouldOverwrite, "%s has received messages or lost its leader during the restore",
-			r.Target.As)
-	}
-
-	if current != nil {
-		slog.Info("Deleting the existing stream", "stream", r.Target.As, "messages", current.State.Msgs)
-	}
-	if err := r.Client.call(ctx, "STREAM.DELETE."+r.Target.As, nil, nil); !hasCode(err, codeStreamNotFound) {
-		return err
-	}
-	return nil
-}
-
-// adapt changes what ties a configuration to its original cluster, and reports whether that addresses the error. The
-// server wraps some of these errors, so that only their text is left.
-func (r *Restore) adapt(config object, err error) bool {
-	text := err.Error()
-	switch {
-	case strings.Contains(text, "not supported in non-clustered mode") && config["num_replicas"] != 1:
-		config["num_replicas"] = 1
-	case hasCode(err, codeNoPeers) && config["placement"] != nil:
-		delete(config, "placement")
-	case strings.Contains(text, "subjects overlap") && r.isRenamed():
-		// The original still has the subjects. A cluster can repeat this error in its reply to the next attempt.
-		delete(config, "subjects")
-		delete(config, "subject_transform")
-	default:
-		return false
-	}
-	return true
-}
-
-// edits returns the changes that fit the archive's consumers and messages to the target.
-func (r *Restore) edits(a *archive, config object) edits {
-	changes := edits{consumer: func(consumer object) {
-		r.removeOwner(consumer)
-		if config["num_replicas"] != a.Config["num_replicas"] {
-			inheritReplicas(consumer)
-		}
-		r.moveSubjects(consumer, "filter_subject", "filter_subjects")
-		if r.isRenamed() && consumer.text("deliver_subject") != "" {
-			consumer["pause_until"] = pausedForever // its subscribers belong to the original
-		}
-	}}
-	if r.isRenamed() {
-		changes.message = func(m *backup.Message) error {
-			ttlErr := editHeader(m, ttlHeader, func(string) string { return "never" })
-			moveErr := r.moveMessage(m)
-			return cmp.Or(ttlErr, moveErr)
-		}
-	} else if len(r.origins) > 0 {
-		changes.message = func(m *backup.Message) error { return editHeader(m, sourceHeader, r.relink) }
-	}
-	return changes
-}
-
-// newBucket returns the first token, with its dot, and the second token of the subjects of a renamed key-value bucket
-// or object store. Both are empty for any other stream.
-func (r *Restore) newBucket() (kind, bucket string) {
-	for stream, subject := range map[string]string{"KV_": "$KV.", "OBJ_": "$O."} {
-		name, ok := strings.CutPrefix(r.Target.As, stream)
-		if ok && strings.HasPrefix(r.Item.Name, stream) && r.isRenamed() {
-			return subject, name
-		}
-	}
-	return "", ""
-}
-
-// move replaces whichever bucket a subject names, because a mirror has the subjects of its origin.
-func (r *Restore) move(subject string) string {
-	kind, bucket := r.newBucket()
-	named, isOfKind := strings.CutPrefix(subject, kind)
-	_, key, hasKey := strings.Cut(named, ".")
-	if kind != "" && isOfKind && hasKey {
-		return kind + bucket + "." + key
-	}
-	return subject
-}
-
-// moveSubjects applies move to fields that have a subject or a list of them.
-func (r *Restore) moveSubjects(config object, fields ...string) {
-	for _, field := range fields {
-		switch value := config[field].(type) {
-		case string:
-			config[field] = r.move(value)
-		case []any:
-			moved := make([]string, len(value))
-			for i, subject := range value {
-				text, _ := subject.(string)
-				moved[i] = r.move(text)
-			}
-			config[field] = moved
-		}
-	}
-}
-
-// moveMessage renames the bucket in a message's subject, and in the description of an object.
-func (r *Restore) moveMessage(message *backup.Message) error {
-	message.Subject = r.move(message.Subject)
-	bucket := strings.TrimPrefix(r.Target.As, "OBJ_")
-	if !strings.HasPrefix(message.Subject, "$O."+bucket+".M.") {
-		return nil
-	}
-
-	body, err := io.ReadAll(message.Body)
-	if err != nil {
-		return err
-	}
-
-	payload, err := editJSON(body[message.HdrSize:], func(info object) {
-		for _, named := range []object{info, info.child("options").child("link")} {
-			if "OBJ_"+named.text("bucket") == r.Item.Name {
-				named["bucket"] = bucket
-			}
-		}
 	})
-	if err == nil { // a message that is no description stays unchanged
-		body = append(body[:message.HdrSize], payload...)
-		message.PayloadSize = int64(len(payload))
-	}
-	message.Body = bytes.NewReader(body)
-	return nil
 }
 
-// finish marks the stream as complete.
-func (r *Restore) finish(ctx context.Context, archived object) error {
-	var current description
-	if err := r.Client.call(ctx, "STREAM.INFO."+r.Target.As, nil, &current); err != nil {
-		return err
+// finish gives the stream the limits of the copy, and hands it over to its resource. It marks only a complete stream as
+// restored.
+func (r *Restore) finish(ctx context.Context, limits object, isComplete bool) error {
+	update := func() error {
+		current, err := r.Client.awaitLeader(ctx, r.Target.As)
+		if err != nil {
+			return err
+		}
+		if current == nil {
+			return failure.Final(failure.New(task.Differs, "the stream was deleted after its restore"))
+		}
+
+		if !isComplete && !r.facts(current).Partial { // it is the earlier stream, which was put back
+			return nil
+		}
+
+		metadata := map[string]any{}
+		maps.Copy(metadata, current.Config.child("metadata"))
+		delete(metadata, restoringKey)
+		if isComplete {
+			metadata[restoredKey] = r.ID
+		}
+		current.Config["metadata"] = metadata
+		current.Config["max_msg_size"] = cmp.Or(limits.number("max_msg_size"), unlimited)
+		current.Config["max_consumers"] = cmp.Or(limits.number("max_consumers"), unlimited)
+		return r.Client.call(ctx, "STREAM.UPDATE."+r.Target.As, current.Config, nil)
 	}
-	metadata := map[string]any{restoredKey: r.ID}
-	maps.Copy(metadata, current.Config.child("metadata"))
-	delete(metadata, restoringKey)
-	current.Config["metadata"] = metadata
-	current.Config["max_msg_size"] = cmp.Or(archived.number("max_msg_size"), unlimited)
-	current.Config["max_consumers"] = cmp.Or(archived.number("max_consumers"), unlimited)
-	return r.Client.call(ctx, "STREAM.UPDATE."+r.Target.As, current.Config, nil)
+	return failure.Retry(ctx, func() error { return patiently(ctx, update) })
 }

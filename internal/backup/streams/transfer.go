@@ -31,19 +31,34 @@ const (
 	emptyBatch = "\xff\x06\x00\x00S2sTwO"
 )
 
-// send restores a stream from an archive, with the given configuration. A legacy archive cannot be changed.
-func (c *Client) send(ctx context.Context, a *archive, config object, changes edits) error {
+// send restores a stream from an archive, with the given configuration, and returns it once it meets the expectation.
+// A legacy archive cannot be changed.
+func (c *Client) send(ctx context.Context, a *archive, config object, changes edits, e *expectation) (target, error) {
 	request := description{Config: config, State: a.State}
-	if a.legacy {
-		return c.transferLegacy(ctx, request, a, nil)
-	}
-
 	changes.done = a.done
-	return c.transfer(ctx, request, func(ctx context.Context, to entryWriter) error {
-		return a.read(ctx, func(from io.Reader) error {
+	produce := func(ctx context.Context, to entryWriter) error {
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		go c.watchConsumers(ctx, *e, cancel)
+
+		err := a.read(ctx, func(from io.Reader) error {
 			return walk(from, func(entry backup.Item) error { return changes.write(to, entry) })
 		})
-	})
+		return cmp.Or(context.Cause(ctx), err)
+	}
+
+	var err error
+	if a.legacy {
+		err = c.transferLegacy(ctx, request, a, nil)
+	} else {
+		err = c.transfer(ctx, request, produce)
+	}
+	if err != nil {
+		return target{}, err
+	}
+
+	e.activated = time.Now()
+	return c.awaitComplete(ctx, *e)
 }
 
 // A producer writes the entries of an archive, without its end marker.
@@ -100,7 +115,7 @@ func (c *Client) beginTransfer(ctx context.Context, request description) (string
 		Subject string `json:"deliver_subject"`
 	}
 	name := request.Config.text("name")
-	err := c.call(ctx, "STREAM.RESTORE."+name, request, &started)
+	err := patiently(ctx, func() error { return c.call(ctx, "STREAM.RESTORE."+name, request, &started) })
 	if err == nil || hasCode(err, codeNotAssigned) || hasCode(err, codeRestoreFailed) {
 		c.begun.Store(name, true)
 	}

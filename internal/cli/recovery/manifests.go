@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	jetstreamv1beta1 "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
@@ -227,7 +228,10 @@ func (r *Recovery) observe(
 	}
 
 	orphans := meta.FindStatusCondition(status.Conditions, authv1beta1.ConditionOrphanedKeys)
+	ready := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady)
 	switch {
+	case ready != nil && ready.Reason == jetstreamv1beta1.ReasonRestoring: // an earlier attempt has begun the restore
+		return "", false, nil
 	case orphans != nil:
 		return "No data is restored while undeclared keys are valid. " + orphans.Message, true, nil
 	case meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionReady):

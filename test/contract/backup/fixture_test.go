@@ -184,6 +184,8 @@ func (s schedule) restoreStreams(run int, into *account, names ...string) task.T
 type garage struct {
 	*realgarage.Server
 	proxy string
+	// forwardTo passes a request on to the server.
+	forwardTo http.HandlerFunc
 	// intercept, if set, handles each request of the agent. It calls forward to pass the request on.
 	intercept atomic.Pointer[func(w http.ResponseWriter, r *http.Request, forward func())]
 }
@@ -216,6 +218,7 @@ func behindProxy(tb testing.TB, server *realgarage.Server) *garage {
 	tb.Cleanup(proxy.Close)
 
 	g.proxy = proxy.URL
+	g.forwardTo = reverse.ServeHTTP
 	return g
 }
 
@@ -353,7 +356,8 @@ func startNATS(tb testing.TB, program string, size int) (accounts []*account) {
 	for _, name := range realnats.Accounts {
 		var conn *nats.Conn
 		eventually(func() (err error) {
-			conn, err = nats.Connect(servers[0].Client, nats.UserInfo(name, name), nats.ReconnectWait(100*time.Millisecond))
+			conn, err = nats.Connect(servers[0].Client, nats.UserInfo(name, name),
+				nats.ReconnectWait(100*time.Millisecond), nats.MaxReconnects(-1))
 			return err
 		}).Should(gomega.Succeed())
 		tb.Cleanup(conn.Close)

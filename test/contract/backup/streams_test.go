@@ -208,8 +208,7 @@ func TestKilledStreamRestoreResumes(t *testing.T) {
 	if partial := target.info("BIG").State.Msgs; partial == 0 || partial == 500 {
 		t.Fatalf("the killed restore left %d messages, want a part", partial)
 	}
-	expectFailure(t, s.restoreStreams(1, target, "BIG"), task.WouldOverwrite, "BIG")
-	expectSuccess(t, restore)
+	expectSuccess(t, s.restoreStreams(1, target, "BIG"))
 	expectEqual(t, "messages", target.messages("BIG"), source.messages("BIG"))
 }
 

@@ -4,8 +4,8 @@ package backup_test
 
 import (
 	"context"
-	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -27,10 +27,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/test/cluster"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/support/inventory"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
+
+const drillCluster = "e2e-drill"
 
 // A drill has what outlives a Kubernetes cluster, and the current one.
 type drill struct {
@@ -38,6 +41,8 @@ type drill struct {
 	gomega.Gomega
 	env     *framework.Env
 	offsite *realgarage.Server
+	// link is nil, or carries the downloads from offsite.
+	link *slowLink
 	// endpoint is the address of offsite in the cluster, and garage reaches the cluster's Garage from the test.
 	endpoint string
 	garage   *realgarage.Server
@@ -53,62 +58,83 @@ func value[T any](result T, err error) func(*drill) T {
 	}
 }
 
+// TestRecoveryFromTotalLoss follows the disaster recovery guide twice from the same backup, each time in a new
+// Kubernetes cluster, and compares everything that the applications had.
 func TestRecoveryFromTotalLoss(t *testing.T) {
 	tier.FullOnly(t)
-	const name, entries = "e2e-drill", 50
 	d := &drill{T: t, Gomega: gomega.NewWithT(t), bin: t.TempDir(), git: t.TempDir()}
-	ctx := t.Context()
-
-	// The server dies with the thread that starts it, and entering the cluster's network ends other threads.
-	runtime.LockOSThread()
-	box := value(toolbox.New(".", os.Stdout))(d)
-	program := value(box.Program(ctx, toolbox.GarageShortDelay, "garage"))(d)
-	d.offsite = realgarage.StartSingle(t, realgarage.Program{Path: program}, nil)
-	t.Cleanup(func() {
-		if t.Failed() && d.env != nil {
-			t.Log(d.env.Kubectl(context.WithoutCancel(ctx), "get", "-A", "holdfast,pods"))
-		}
-		d.Expect(framework.Down(name)).To(gomega.Succeed())
-	})
-	d.startCluster(name)
+	d.startOffsite()
+	d.startCluster()
 	d.commit()
-	manifests := " -f " + d.git + " -f testdata/servers.yaml"
+	manifests := " -f " + d.git + " -f testdata/servers.yaml -f testdata/streams.yaml"
 	d.kubectl("apply" + manifests + " -f testdata/contractor.yaml")
-	d.kubectl("wait -A --all natsstreams,natsusers,garagekeys --for=condition=Ready --timeout=8m")
-	user, key := d.credentials("app")
-	formerUser, formerKey := d.credentials("contractor")
-	js := value(d.connect(user))(d)
-	for i := range entries {
-		value(js.Publish(ctx, "orders", fmt.Append(nil, i)))(d)
-		d.Expect(key.Put(ctx, d.garage, fmt.Sprint(i), fmt.Append(nil, i))).To(gomega.Succeed())
-	}
+	d.awaitResources()
+
+	users := map[string][]byte{"orders": d.user("app"), "billing": d.user("billing")}
+	formerUser := d.user("contractor")
+	formerKey := d.key("contractor", "data")
 	value(d.connect(formerUser))(d)
-	value(formerKey.List(ctx, d.garage))(d)
+	value(formerKey.List(t.Context(), d.garage))(d)
+	d.fill(users)
 	d.holdfast("backup nightly -n messaging", "")
 	d.holdfast("backup nightly -n storage", "")
-	previous := string(value(owner.ReadCluster(ctx, d.env.Client))(d))
 
-	d.Expect(framework.Down(name)).To(gomega.Succeed())
-	d.startCluster(name)
-	d.Expect(d.holdfast("recover"+manifests, previous)).To(gomega.MatchRegexp(
-		`(?s)Left out.*contractor.*Type %s to continue.*Restoring the identities.*Applying the servers`, previous))
-
-	d.Expect(d.connect(formerUser)).Error().To(gomega.MatchError(nats.ErrAuthorization))
-	_, err := formerKey.List(ctx, d.garage)
-	d.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("403")))
-
-	stream := value(value(d.connect(user))(d).Stream(ctx, "ORDERS"))(d)
-	for i := range uint64(entries) {
-		d.Expect(value(stream.GetMsg(ctx, i+1))(d).Data).To(gomega.Equal(fmt.Append(nil, i)))
-		d.Expect(key.Get(ctx, d.garage, fmt.Sprint(i))).To(gomega.Equal(fmt.Append(nil, i)))
+	before := d.inventory(users)
+	maps.DeleteFunc(before, func(path, _ string) bool { return strings.Contains(path, formerKey.AccessKey) })
+	for suffix, count := range map[string]int{"/messages": 10, "/position": 22, "/secret": 2, "/object": 2 * objects} {
+		d.Expect(before.Count(suffix)).To(gomega.Equal(count), suffix)
 	}
-	d.kubectl("wait -A --all natsstreams,garagebuckets --for=condition=Ready --timeout=2m")
+	previous := string(value(owner.ReadCluster(t.Context(), d.env.Client))(d))
+
+	for _, killsServer := range []bool{false, true} {
+		d.Logf("Recovering. A server is killed meanwhile: %t", killsServer)
+		d.Expect(framework.Down(drillCluster)).To(gomega.Succeed())
+		d.link = &slowLink{drill: d, user: users["orders"], killsServer: killsServer}
+		d.startCluster()
+
+		output := d.holdfast("recover"+manifests, previous)
+
+		d.Expect(inventory.Diff(before, d.inventory(users))).To(gomega.BeEmpty())
+		d.link.expectHardRestore()
+		d.Expect(output).To(gomega.MatchRegexp(
+			`(?s)Left out.*contractor.*Type %s to continue.*Restoring the identities.*Applying the servers`, previous))
+		d.Expect(d.connect(formerUser)).Error().To(gomega.MatchError(nats.ErrAuthorization))
+		d.Expect(formerKey.List(t.Context(), d.garage)).Error().To(gomega.MatchError(gomega.ContainSubstring("403")))
+		d.awaitResources()
+		d.work(users["orders"])
+	}
 	d.holdfast("backup nightly -n storage", "")
 }
 
-func (d *drill) startCluster(name string) {
+func (d *drill) startOffsite() {
+	// The server dies with the thread that starts it, and entering the cluster's network ends other threads.
+	runtime.LockOSThread()
+	box := value(toolbox.New(".", os.Stdout))(d)
+	tool := toolbox.GarageShortDelay
+	if box.Prebuilt() {
+		tool = toolbox.GarageServer(toolbox.PrebuiltGarage)
+	}
+	program := value(box.Program(d.Context(), tool, "garage"))(d)
+	d.offsite = realgarage.StartSingle(d.T, realgarage.Program{Path: program}, nil)
+
+	d.Cleanup(func() {
+		if d.Failed() && d.env != nil {
+			ctx := context.WithoutCancel(d.Context())
+			d.Log(d.env.Kubectl(ctx, "get", "-A", "holdfast,pods"))
+			d.Log(d.env.Kubectl(ctx, "logs", "-n", "messaging", "-l", "job-name", "--tail=100"))
+		}
+		d.Expect(framework.Down(drillCluster)).To(gomega.Succeed())
+	})
+}
+
+func (d *drill) awaitResources() {
+	d.kubectl("wait -A --all natsstreams,natsconsumers,natskeyvalues,natsobjectstores,natsusers,garagebuckets,garagekeys " +
+		"--for=condition=Ready --timeout=8m")
+}
+
+func (d *drill) startCluster() {
 	ctx := d.Context()
-	d.env = value(framework.Up(ctx, cluster.Config{Name: name, Nodes: 1, Progress: os.Stdout}))(d)
+	d.env = value(framework.Up(ctx, cluster.Config{Name: drillCluster, Nodes: 1, Progress: os.Stdout}))(d)
 
 	for _, system := range []framework.System{
 		framework.NATS().With("jetstream").
@@ -119,8 +145,12 @@ func (d *drill) startCluster(name string) {
 	}
 
 	d.plugin = value(d.env.BuildPlugin(ctx, d.bin))(d)
+	var toOffsite http.RoundTripper = &http.Transport{}
+	if d.link != nil {
+		toOffsite = d.link
+	}
 	d.endpoint = d.forward(value(d.env.Cluster.ListenForPods(ctx, "3900"))(d),
-		strings.TrimPrefix(d.offsite.S3, "http://"), &http.Transport{})
+		strings.TrimPrefix(d.offsite.S3, "http://"), toOffsite)
 	d.garage = &realgarage.Server{S3: d.forward(value(net.Listen("tcp", "127.0.0.1:0"))(d),
 		"garage.storage.svc.cluster.local:3900", &http.Transport{DialContext: d.env.Cluster.Dial})}
 }
@@ -145,7 +175,8 @@ func (d *drill) forward(from net.Listener, to string, transport http.RoundTrippe
 func (d *drill) commit() {
 	vault := value(realgarage.NewBucket(d.Context(), d.offsite, "backups"))(d)
 	for namespace, source := range map[string]string{
-		"messaging": "nats: [{connectionRef: {name: orders}}]", "storage": "garage: [{clusterRef: {name: garage}}]",
+		"messaging": "nats: [{connectionRef: {name: orders}}, {connectionRef: {name: billing}}]",
+		"storage":   "garage: [{clusterRef: {name: garage}}]",
 	} {
 		manifest := strings.NewReplacer("NAMESPACE", namespace, "SOURCE", source, "ENDPOINT", d.endpoint,
 			"KEY", vault.AccessKey, "SECRET", vault.SecretKey).Replace(string(value(os.ReadFile("testdata/namespace.yaml"))(d)))
@@ -156,7 +187,7 @@ func (d *drill) commit() {
 func (d *drill) kubectl(line string) { value(d.env.Kubectl(d.Context(), strings.Fields(line)...))(d) }
 
 func (d *drill) holdfast(line, input string) string {
-	ctx, cancel := context.WithTimeout(d.Context(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(d.Context(), 20*time.Minute)
 	defer cancel()
 	d.Log("kubectl holdfast " + line)
 	var output strings.Builder
@@ -169,15 +200,18 @@ func (d *drill) holdfast(line, input string) string {
 	return output.String()
 }
 
-func (d *drill) credentials(name string) (user []byte, key realgarage.Bucket) {
-	read := func(namespace, name, field string) []byte {
-		var secret corev1.Secret
-		err := d.env.Client.Get(d.Context(), client.ObjectKey{Namespace: namespace, Name: name}, &secret)
-		return value(secret.Data[field], err)(d)
-	}
-	return read("messaging", name+"-creds", "user.creds"), realgarage.Bucket{
-		Name: "data", AccessKey: string(read("storage", name, "access-key-id")),
-		SecretKey: string(read("storage", name, "secret-access-key")),
+func (d *drill) secret(namespace, name, field string) []byte {
+	var secret corev1.Secret
+	err := d.env.Client.Get(d.Context(), client.ObjectKey{Namespace: namespace, Name: name}, &secret)
+	return value(secret.Data[field], err)(d)
+}
+
+func (d *drill) user(name string) []byte { return d.secret("messaging", name+"-creds", "user.creds") }
+
+func (d *drill) key(name, bucket string) realgarage.Bucket {
+	return realgarage.Bucket{
+		Name: bucket, AccessKey: string(d.secret("storage", name, "access-key-id")),
+		SecretKey: string(d.secret("storage", name, "secret-access-key")),
 	}
 }
 

@@ -197,3 +197,21 @@ func TestRestoredResourceReportsAMissingStream(t *testing.T) {
 	f.annotate(backup, v1beta1.AnnotationAcceptStreamLoss, lost)
 	f.await(backup, synced)
 }
+
+func TestResourcesLeaveAStreamAloneWhileItIsRestored(t *testing.T) {
+	f := start(t)
+	js := f.dial()
+	restoring := map[string]string{"backup.holdfast.dev/restoring": "id"}
+	f.ok(js.CreateStream(f.Context(), jetstream.StreamConfig{Name: "S", Metadata: restoring}))
+
+	stream := f.create("Stream", "s", "name: S, adoptionPolicy: AdoptOrCreate")
+	consumer := f.create("Consumer", "c", "stream: S")
+	f.await(stream, "Ready=False/Restoring")
+	f.await(consumer, "Ready=False/Restoring")
+	f.Expect(f.consumer("S", "c")).To(gomega.BeNil())
+	f.Expect(f.stream("S").Config.Metadata).NotTo(gomega.HaveKey(v1beta1.MetadataOwner))
+
+	f.ok(js.UpdateStream(f.Context(), jetstream.StreamConfig{Name: "S"}))
+	f.await(stream, synced)
+	f.await(consumer, synced)
+}

@@ -89,6 +89,7 @@ const (
 	// ReasonNotFound means that the object to adopt does not exist on the servers.
 	ReasonNotFound      = "NotFound"
 	ReasonReconfiguring = "Reconfiguring"
+	ReasonRestoring     = "Restoring"
 	// ReasonReconcileFailed means that a request to the servers failed or was not answered. Balancers and evacuations
 	// also use it.
 	ReasonReconcileFailed = "ReconcileFailed"

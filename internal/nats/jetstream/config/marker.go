@@ -8,6 +8,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
+// restoringKey is in the metadata of a stream while the backup agent restores it.
+const restoringKey = "backup.holdfast.dev/restoring"
+
 // A Marker is what the controller records in the metadata of a server object. It is stored with the data, so it
 // outlives the resource.
 type Marker struct {
@@ -38,6 +41,9 @@ func (c Config) Owner() Marker {
 	}
 	return marker
 }
+
+// IsBeingRestored reports whether a HoldfastRestore has begun to write the stream, and has not finished.
+func (c Config) IsBeingRestored() bool { return c.metadataWithout()[restoringKey] != nil }
 
 // IsMarked reports whether c has any part of a marker.
 func (c Config) IsMarked() bool { return !Same(c, c.Unmarked(), "metadata") }

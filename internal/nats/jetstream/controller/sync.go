@@ -233,6 +233,10 @@ func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
 		return nil, err
 	}
 
+	if err := s.awaitRestore(ctx, state.Current); err != nil {
+		return nil, err
+	}
+
 	next, err := s.nextStep(ctx, state)
 	if next.Reclaims { // a cached earlier incarnation must not displace its successor
 		if err := s.CheckCurrent(ctx); err != nil {

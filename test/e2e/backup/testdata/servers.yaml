@@ -79,14 +79,27 @@ spec:
   credentials:
     secretKeyRef: {name: app-creds}
 ---
-apiVersion: jetstream.nats.mikluko.io/v1beta1
-kind: NatsStream
-metadata: {name: orders, namespace: messaging}
+apiVersion: auth.nats.mikluko.io/v1beta1
+kind: NatsAccount
+metadata: {name: billing, namespace: messaging}
 spec:
-  connectionRef: {name: orders}
-  name: ORDERS
-  subjects: [orders]
-  replicas: 3
+  operatorRef: {name: demo}
+  limits:
+    jetstream: {diskStorage: 100Mi}
+---
+apiVersion: auth.nats.mikluko.io/v1beta1
+kind: NatsUser
+metadata: {name: billing, namespace: messaging}
+spec:
+  accountRef: {kind: NatsAccount, name: billing}
+---
+apiVersion: nats.mikluko.io/v1beta1
+kind: NatsConnection
+metadata: {name: billing, namespace: messaging}
+spec:
+  servers: ["nats://demo.messaging.svc:4222"]
+  credentials:
+    secretKeyRef: {name: billing-creds}
 ---
 apiVersion: garage.rajsingh.info/v1beta2
 kind: GarageCluster
@@ -113,3 +126,19 @@ spec:
   bucketPermissions:
     - {bucketRef: {name: data}, read: true, write: true}
   secretTemplate: {includeBucketName: true}
+---
+apiVersion: garage.rajsingh.info/v1beta1
+kind: GarageBucket
+metadata: {name: reports, namespace: storage}
+spec:
+  clusterRef: {name: garage}
+  quotas: {maxObjects: 5000}
+---
+apiVersion: garage.rajsingh.info/v1beta1
+kind: GarageKey
+metadata: {name: reports, namespace: storage}
+spec:
+  clusterRef: {name: garage}
+  bucketPermissions:
+    - {bucketRef: {name: reports}, read: true, write: true}
+    - {bucketRef: {name: data}, read: true}

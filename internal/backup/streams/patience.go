@@ -1,0 +1,73 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+)
+
+const (
+	// restartPatience is how long a restore waits for a server that restarts, and for the election that follows.
+	restartPatience = 3 * time.Minute
+	pollInterval    = time.Second
+)
+
+// An unansweredError is the error of a request that no server has answered.
+type unansweredError struct{ error }
+
+func (e unansweredError) Unwrap() error { return e.error }
+
+// isUnavailable reports whether an error is one that a starting or restarting server causes.
+func isUnavailable(err error) bool {
+	_, isUnanswered := errors.AsType[unansweredError](err)
+	lacksPeer := hasCode(err, codeNoPeers) && strings.Contains(err.Error(), "peer offline")
+	return isUnanswered || lacksPeer || errors.Is(err, errNoLeader) || hasCode(err, codeStreamOffline) ||
+		failure.Status(err) == http.StatusServiceUnavailable
+}
+
+// patiently repeats an attempt while the servers are unavailable, for up to restartPatience.
+func patiently(ctx context.Context, attempt func() error) error {
+	deadline := time.Now().Add(restartPatience)
+	err := attempt()
+	if isUnavailable(err) {
+		slog.Warn("Waiting for the servers", "error", err)
+	}
+
+	for isUnavailable(err) {
+		if time.Now().After(deadline) || pause(ctx, pollInterval) != nil {
+			return failure.Final(err)
+		}
+		err = attempt()
+	}
+	return err
+}
+
+// awaitLeader is like describe, but outlasts the restart of a server.
+func (c *Client) awaitLeader(ctx context.Context, stream string) (found *description, err error) {
+	err = patiently(ctx, func() (err error) {
+		found, err = c.describeOnce(ctx, stream)
+		if found != nil && found.isLeaderless() {
+			return errNoLeader
+		}
+		return err
+	})
+	if errors.Is(err, errNoLeader) {
+		return found, nil
+	}
+	return found, err
+}
+
+// pause waits, and returns an error if the context ends first.
+func pause(ctx context.Context, duration time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(duration):
+		return nil
+	}
+}
