@@ -283,7 +283,8 @@ func (s *session) serverStatus() v1beta1.ServerStatus {
 	server.HadMessages = cmp.Or(server.HadMessages, last.HadMessages)
 	server.RaftGroup = cmp.Or(server.RaftGroup, last.RaftGroup)
 
-	mayBeRestored := hasNewIdentifier(last, server) || s.Ready().Reason == v1beta1.ReasonDataLossSuspected
+	awaitedRestore := s.Ready().Reason == v1beta1.ReasonDataLossSuspected || s.Ready().Reason == v1beta1.ReasonRestoring
+	mayBeRestored := hasNewIdentifier(last, server) || awaitedRestore
 	isRestored := last.Emptied != nil || (mayBeRestored && s.seen.contents.Authoritative)
 	if server.Checkpoint.Sequence <= last.Checkpoint.Sequence && !isRestored {
 		server.Checkpoint = last.Checkpoint
