@@ -285,14 +285,14 @@ func (c *Client) awaitComplete(ctx context.Context, e expectation) (target, erro
 }
 
 // watchConsumers cancels the context if the server deletes the consumers of a running restore. Otherwise the rest of
-// the transfer, which can take hours, would be in vain. The consumers precede the messages.
-func (c *Client) watchConsumers(ctx context.Context, e expectation, cancel context.CancelCauseFunc) {
+// the transfer, which can take hours, would be in vain. The consumers precede the first message.
+func (c *Client) watchConsumers(ctx context.Context, e expectation, first uint64, cancel context.CancelCauseFunc) {
 	if len(e.consumers) == 0 {
 		return
 	}
 	for pause(ctx, watchInterval) == nil {
 		current, _ := c.describeOnce(ctx, e.stream) // the transfer notices a server that does not answer
-		if current != nil && current.State.Msgs > 0 && current.State.Consumers == 0 {
+		if current != nil && current.State.LastSeq >= max(first, 1) && current.State.Consumers == 0 {
 			names := lists.Map(e.consumers, func(c savedConsumer) string { return c.Name })
 			cancel(failure.New(task.Differs, "%w: the server has deleted consumer %s", errLost, msgfmt.Names(names)))
 		}

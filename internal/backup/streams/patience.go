@@ -15,6 +15,8 @@ const (
 	// restartPatience is how long a restore waits for a server that restarts, and for the election that follows.
 	restartPatience = 3 * time.Minute
 	pollInterval    = time.Second
+	// firstTimeout is short, because servers drop requests during an election. It doubles up to requestTimeout.
+	firstTimeout = 4 * time.Second
 )
 
 // An unansweredError is the error of a request that no server has answered.
@@ -49,7 +51,11 @@ func patiently(ctx context.Context, attempt func() error) error {
 
 // awaitLeader is like describe, but outlasts the restart of a server.
 func (c *Client) awaitLeader(ctx context.Context, stream string) (found *description, err error) {
+	timeout := firstTimeout
 	err = patiently(ctx, func() (err error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		timeout = min(2*timeout, requestTimeout)
 		found, err = c.describeOnce(ctx, stream)
 		if found != nil && found.isLeaderless() {
 			return errNoLeader

@@ -39,7 +39,7 @@ func (c *Client) send(ctx context.Context, a *archive, config object, changes ed
 	produce := func(ctx context.Context, to entryWriter) error {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
-		go c.watchConsumers(ctx, *e, cancel)
+		go c.watchConsumers(ctx, *e, a.State.FirstSeq, cancel)
 
 		err := a.read(ctx, func(from io.Reader) error {
 			return walk(from, func(entry backup.Item) error { return changes.write(to, entry) })

@@ -284,7 +284,7 @@ func TestRestoreOutlastsABrokenDownload(t *testing.T) {
 
 	begun, _, _ := restores.Pending()
 	expectEqual(t, "restores", begun, 1)
-	expectEqual(t, "resumed downloads", resumed.Load(), 2)
+	expectEqual(t, "resumed downloads", resumed.Load(), 1)
 	expectEqual(t, "messages", accounts[1].messages("KV_busy"), accounts[0].messages("KV_busy"))
 }
 
