@@ -305,7 +305,8 @@ func (e expectation) changedSettings(t target, config object, edit func(object))
 	changed = changedFields(config, t.Config)
 	for _, saved := range e.consumers {
 		found, exists := t.consumers[saved.Name]
-		if !exists { // it has expired
+		isManaged := found.Config.child("metadata")[identityKey] != nil
+		if !exists || isManaged { // it has expired, or its resource may already have applied its spec
 			continue
 		}
 		sent := saved.config()
