@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/retention"
@@ -59,20 +61,36 @@ func (a *agent) inspect(ctx context.Context) error {
 
 // report adds the copies to the result, with their settings or Secrets.
 func (a *agent) report(ctx context.Context, copies []*repository.Copy) error {
+	if err := a.readSettings(ctx, copies); err != nil {
+		return err
+	}
 	for _, c := range copies {
-		if c.Kind == task.Bucket {
-			record, err := a.repo.Record(ctx, c.Item)
-			if failure.Reason(err) == task.DestinationFailed { // a damaged record fails only the restore of its bucket
-				return err
-			}
-			c.Settings = record.Settings
-		}
 		if err := a.reportIdentities(ctx, c.Item); err != nil { // the data can still be restored
 			c.Problem = c.Failed("%v", err).Problem
 		}
 		a.succeed(c.Item)
 	}
 	return nil
+}
+
+// readSettings adds the settings to the copies of buckets.
+func (a *agent) readSettings(ctx context.Context, copies []*repository.Copy) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(repository.Transfers)
+	for _, c := range copies {
+		if c.Kind != task.Bucket {
+			continue
+		}
+		group.Go(func() error {
+			record, err := a.repo.Record(ctx, c.Item)
+			if failure.Reason(err) == task.DestinationFailed { // a damaged record fails only the restore of its bucket
+				return err
+			}
+			c.Settings = record.Settings
+			return nil
+		})
+	}
+	return group.Wait()
 }
 
 // choose returns a verified copy of each item, and adds the items without one to the result.

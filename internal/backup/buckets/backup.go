@@ -267,7 +267,7 @@ func (b *backup) store(
 		}
 	}
 
-	err := b.unreadable.retry(ctx, func() error { return b.transfer(ctx, listed, isBelowFile, result) })
+	err := b.unreadable.retry(ctx, task.SourceFailed, func() error { return b.transfer(ctx, listed, isBelowFile, result) })
 	if failure.Reason(err) != task.SourceFailed {
 		return err
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
@@ -184,21 +185,42 @@ func (c *cursor) find(key string) (object task.Object, found bool, err error) {
 	return c.current, c.current.Key == key, nil
 }
 
+const (
+	// A small object occupies one slot, and any other transfer largeWeight slots.
+	largeWeight = repository.SmallTransfers / repository.Transfers
+	// smallSize keeps the buffers of several small objects below that of the large one whose slots they share.
+	smallSize = 1 << 20
+)
+
 // Slots limits the transfers of all buckets together, and with them the agent's memory.
-type Slots chan struct{}
+type Slots struct{ free *semaphore.Weighted }
 
 // NewSlots returns the slots of one agent.
-func NewSlots() Slots { return make(Slots, repository.Transfers) }
+func NewSlots() Slots { return Slots{free: semaphore.NewWeighted(repository.SmallTransfers)} }
 
-// start runs a transfer in the group, as soon as a slot is free.
+// start runs a transfer in the group, as soon as fewer than repository.Transfers are running.
 func (s Slots) start(ctx context.Context, group *errgroup.Group, key string, transfer func() error) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case s <- struct{}{}:
+	return s.occupy(ctx, group, largeWeight, key, transfer)
+}
+
+// startBySize is like start, but runs more small transfers at a time. A backup leaves that capacity to the clients.
+func (s Slots) startBySize(
+	ctx context.Context, group *errgroup.Group, object task.Object, transfer func() error,
+) error {
+	if object.Size > smallSize {
+		return s.start(ctx, group, object.Key, transfer)
+	}
+	return s.occupy(ctx, group, 1, object.Key, transfer)
+}
+
+func (s Slots) occupy(
+	ctx context.Context, group *errgroup.Group, weight int64, key string, transfer func() error,
+) error {
+	if err := s.free.Acquire(ctx, weight); err != nil {
+		return err
 	}
 	group.Go(func() error {
-		defer func() { <-s }()
+		defer s.free.Release(weight)
 		if err := transfer(); err != nil {
 			return fmt.Errorf("object %q: %w", key, err)
 		}
@@ -291,8 +313,26 @@ func (c *Client) putParts(
 // withHeaders sends the object's headers as they were received. The SDK's fields would parse some of them.
 func withHeaders(object task.Object) func(*s3.Options) {
 	return func(options *s3.Options) {
-		for name, value := range object.Headers {
-			options.APIOptions = append(options.APIOptions, smithyhttp.SetHeaderValue(name, value))
-		}
+		options.APIOptions = append(options.APIOptions, func(stack *middleware.Stack) error {
+			return stack.Build.Add(headerSetter(object.Headers), middleware.After)
+		})
 	}
+}
+
+// A headerSetter sets the headers of a request, and removes the SDK's default content type.
+type headerSetter map[string]string
+
+// ID implements middleware.BuildMiddleware.
+func (headerSetter) ID() string { return "ObjectHeaders" }
+
+// HandleBuild implements middleware.BuildMiddleware.
+func (headers headerSetter) HandleBuild(
+	ctx context.Context, in middleware.BuildInput, next middleware.BuildHandler,
+) (middleware.BuildOutput, middleware.Metadata, error) {
+	request := in.Request.(*smithyhttp.Request)
+	request.Header.Del("Content-Type")
+	for name, value := range headers {
+		request.Header.Set(name, value)
+	}
+	return next.HandleBuild(ctx, in)
 }

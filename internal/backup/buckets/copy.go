@@ -123,7 +123,8 @@ func (p *pass) visit(ctx context.Context, listing iter.Seq2[task.Object, error],
 	for listed, err := range listing {
 		if err == nil && selects(listed.Key) {
 			err = p.Slots.start(ctx, &group, listed.Key, func() error {
-				if err := p.failed.retry(ctx, func() error { return p.handle(ctx, listed.Key) }); err != nil {
+				err := p.failed.retry(ctx, task.SourceFailed, func() error { return p.handle(ctx, listed.Key) })
+				if err != nil {
 					p.failed.record(listed.Key, err)
 				}
 				return nil
@@ -173,7 +174,7 @@ func (c *Copy) normalizeAndCompare(ctx context.Context, source, target *task.Obj
 	hasSameETag := source.ETag != "" && (source.ETag == target.ETag || source.ETag == target.Metadata[sourceETag])
 	delete(source.Metadata, sourceETag)
 	delete(target.Metadata, sourceETag)
-	if source.Headers["content-type"] == "" { // the target has a default
+	if source.Headers["content-type"] == "" { // some clients and services add a default
 		delete(target.Headers, "content-type")
 	}
 

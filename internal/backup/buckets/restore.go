@@ -26,10 +26,15 @@ type Restore struct {
 	Target     task.Target
 	// Resume is task.Task.Resume.
 	Resume bool
+
+	// isCompared is true if Conflicts has read every object that the target had, and isApplied if Apply has succeeded.
+	isCompared, isApplied bool
+	// confirmed is the last object whose headers the target has returned unchanged.
+	confirmed atomic.Pointer[task.Object]
 }
 
 // Conflicts returns the target with its current size if the restore needs an acknowledgement that it lacks, or nil.
-func (r Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
+func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 	if r.Target.Overwrite {
 		return nil, nil
 	}
@@ -54,7 +59,8 @@ func (r Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 		current.Entries++
 		current.Bytes += object.Size
 	}
-	if current.Entries == 0 {
+	r.isCompared = current.Entries == 0 || (!r.Resume && r.hasOnlyCopiedObjects(ctx, current.Entries))
+	if r.isCompared {
 		return nil, nil
 	}
 	return []task.Item{current}, nil
@@ -62,84 +68,64 @@ func (r Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 
 // Apply uploads the objects that are missing or, with an acknowledgement, different. It goes on after a damaged
 // object, because other runs share its file and would fail at the same place.
-func (r Restore) Apply(ctx context.Context) error {
+func (r *Restore) Apply(ctx context.Context) error {
 	var lost losses
 	var hasKept atomic.Bool
-	err := r.each(ctx, func(ctx context.Context, object task.Object, existing *task.Object) error {
-		err := failure.Retry(ctx, func() error {
-			needed, err := r.needsUpload(ctx, object, existing)
-			if err != nil {
-				return err
-			}
-			if !needed {
-				hasKept.Store(true)
-				return nil
-			}
-			if err := r.upload(ctx, object); err != nil {
-				return err
-			}
-			if existing == nil {
-				return nil
-			}
-			return r.checkReplaced(ctx, object)
-		})
-		return lost.add(ctx, object.Key, err)
+	err := r.eachWithRetries(ctx, &lost, func(ctx context.Context, object task.Object, existing *task.Object) error {
+		needed, err := r.needsUpload(ctx, object, existing)
+		if err != nil {
+			return err
+		}
+		if !needed {
+			hasKept.Store(true)
+			return nil
+		}
+		if err := r.upload(ctx, object); err != nil {
+			return err
+		}
+		if existing == nil {
+			return r.checkAdded(ctx, object)
+		}
+		return r.checkReplaced(ctx, object)
 	})
 
 	// This comes last, so that damaged objects do not delay the missing ones.
-	if err == nil && hasKept.Load() && !r.Target.Overwrite {
-		err = r.each(ctx, func(ctx context.Context, object task.Object, existing *task.Object) error {
-			err := failure.Retry(ctx, func() error { return r.checkKept(ctx, object, existing) })
-			return lost.add(ctx, object.Key, err)
-		})
+	if err == nil && hasKept.Load() && !r.Target.Overwrite && !r.isCompared {
+		err = r.eachWithRetries(ctx, &lost, r.checkKept)
+	}
+	err = cmp.Or(err, lost.describe("are not restored"))
+	r.isApplied = err == nil
+	return err
+}
+
+// ReadBack compares the target's listing with the copy, and counts the objects that match. Unless Apply has failed, it
+// uploads a missing object again. The error names the objects that remain missing or different.
+func (r *Restore) ReadBack(ctx context.Context) (int64, error) {
+	var lost losses
+	var found atomic.Int64
+	err := r.each(ctx, func(ctx context.Context, object task.Object, existing *task.Object) (err error) {
+		if existing == nil && r.isApplied {
+			err = lost.retry(ctx, task.Differs, func() error { return r.uploadAgain(ctx, object) })
+		} else {
+			err = r.checkListed(ctx, object, existing)
+		}
+		if err == nil {
+			found.Add(1)
+		}
+		return lost.add(ctx, object.Key, err)
+	})
+	return found.Load(), cmp.Or(err, lost.describe("are not restored"))
+}
+
+func (r *Restore) uploadAgain(ctx context.Context, object task.Object) error {
+	err := r.upload(ctx, object)
+	if failure.Reason(err) == task.WouldOverwrite { // it is too late to ask, and the client's object stays
+		return failure.New(task.Differs, "%w", err)
 	}
 	if err != nil {
 		return err
 	}
-	if lost.count == 0 {
-		return nil
-	}
-	return lost.describe("are not restored")
-}
-
-// errKeptUnreadable can also mean an outage, so it counts towards maxUnreadable.
-var errKeptUnreadable = errors.New("the target has it, but cannot read it")
-
-// checkKept reads an object that needsUpload has judged only by its ETag.
-func (r Restore) checkKept(ctx context.Context, object task.Object, existing *task.Object) error {
-	if existing == nil || existing.ETag != object.ETag {
-		return nil
-	}
-
-	const remedy = "restore again and acknowledge the overwrite"
-	current, err := r.Client.digest(ctx, r.Target.As, object.Key)
-	if err != nil {
-		return failure.New(task.Differs, "%w. If the cluster is healthy, %s: %w", errKeptUnreadable, remedy, err)
-	}
-	if current.Digest != object.Digest {
-		return failure.New(task.Differs, "the target returns other content for it, so %s", remedy)
-	}
-	return nil
-}
-
-// checkReplaced reads an object that has replaced another. Garage keeps a block that it has, even a damaged one.
-func (r Restore) checkReplaced(ctx context.Context, object task.Object) error {
-	if _, err := r.Client.digest(ctx, r.Target.As, object.Key); err != nil {
-		return failure.New(task.Differs, "the target cannot read it. Scrub the cluster, and restore again: %w", err)
-	}
-	return nil
-}
-
-// ReadBack counts the objects of the copy that the target lists with the right size.
-func (r Restore) ReadBack(ctx context.Context) (int64, error) {
-	var found atomic.Int64
-	err := r.each(ctx, func(_ context.Context, object task.Object, existing *task.Object) error {
-		if existing != nil && existing.Size == object.Size {
-			found.Add(1)
-		}
-		return nil
-	})
-	return found.Load(), err
+	return r.checkHeaders(ctx, object)
 }
 
 const (
@@ -148,7 +134,7 @@ const (
 	maxExamples   = 5
 )
 
-// losses counts the objects that cannot be read.
+// losses counts the objects that cannot be read, or that differ.
 type losses struct {
 	mutex      sync.Mutex
 	count      int
@@ -163,7 +149,7 @@ func (l *losses) add(ctx context.Context, key string, err error) error {
 	if ctx.Err() != nil || !slices.Contains([]task.Reason{task.Corrupt, task.DestinationFailed, task.Differs}, reason) {
 		return err
 	}
-	if reason == task.DestinationFailed || errors.Is(err, errKeptUnreadable) {
+	if reason == task.DestinationFailed || errors.Is(err, errUnreadable) {
 		if count := l.unreadable.Add(1); count >= maxUnreadable {
 			return err
 		}
@@ -182,13 +168,14 @@ func (l *losses) record(key string, err error) {
 	l.first = cmp.Or(l.first, err)
 }
 
-// retry is like failure.Retry. After maxUnreadable losses it no longer retries the source, to leave time for the rest.
-func (l *losses) retry(ctx context.Context, attempt func() error) (err error) {
+// retry is like failure.Retry. After maxUnreadable losses it no longer retries errors with the given reason, to leave
+// time for the rest.
+func (l *losses) retry(ctx context.Context, reason task.Reason, attempt func() error) (err error) {
 	_ = failure.Retry(ctx, func() error {
 		err = attempt()
 		l.mutex.Lock()
 		defer l.mutex.Unlock()
-		if failure.Reason(err) == task.SourceFailed && l.count >= maxUnreadable {
+		if failure.Reason(err) == reason && l.count >= maxUnreadable {
 			return nil
 		}
 		return err
@@ -196,15 +183,28 @@ func (l *losses) retry(ctx context.Context, attempt func() error) (err error) {
 	return err
 }
 
+// describe returns an error that names the first objects, or nil if there are none.
 func (l *losses) describe(predicate string) error {
+	if l.count == 0 {
+		return nil
+	}
 	slices.Sort(l.examples)
 	return fmt.Errorf("%d objects %s, such as %q: %w", l.count, predicate, l.examples, l.first)
 }
 
-// each visits the objects of the backup in parallel. existing is the target's object of that key, if any.
-func (r Restore) each(
-	ctx context.Context, visit func(ctx context.Context, object task.Object, existing *task.Object) error,
-) error {
+// A visitor handles one object of the backup. existing is the target's object of that key, if any.
+type visitor func(ctx context.Context, object task.Object, existing *task.Object) error
+
+// eachWithRetries is like each. It retries each visit, and goes on after an object that it adds to lost.
+func (r *Restore) eachWithRetries(ctx context.Context, lost *losses, visit visitor) error {
+	return r.each(ctx, func(ctx context.Context, object task.Object, existing *task.Object) error {
+		err := lost.retry(ctx, task.Differs, func() error { return visit(ctx, object, existing) })
+		return lost.add(ctx, object.Key, err)
+	})
+}
+
+// each visits the objects of the backup in parallel.
+func (r *Restore) each(ctx context.Context, visit visitor) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		target := newCursor(r.Client.list(ctx, r.Target.As))
@@ -218,7 +218,7 @@ func (r Restore) each(
 			if found {
 				existing = &listed
 			}
-			err = r.Slots.start(ctx, group, object.Key, func() error { return visit(ctx, object, existing) })
+			err = r.Slots.startBySize(ctx, group, object, func() error { return visit(ctx, object, existing) })
 			if err != nil {
 				return err
 			}
@@ -228,14 +228,14 @@ func (r Restore) each(
 	return group.Wait()
 }
 
-func (r Restore) needsUpload(ctx context.Context, object task.Object, existing *task.Object) (bool, error) {
+func (r *Restore) needsUpload(ctx context.Context, object task.Object, existing *task.Object) (bool, error) {
 	return overwrite.NeedsUpload(object, existing, r.Target.Overwrite, func() (task.Object, error) {
 		return r.Client.digest(ctx, r.Target.As, object.Key)
 	})
 }
 
 // checkUnwritten fails if a client has written the key since the target was listed, which can be hours ago.
-func (r Restore) checkUnwritten(ctx context.Context, object task.Object) error {
+func (r *Restore) checkUnwritten(ctx context.Context, object task.Object) error {
 	if r.Target.Overwrite {
 		return nil
 	}
@@ -248,7 +248,7 @@ func (r Restore) checkUnwritten(ctx context.Context, object task.Object) error {
 }
 
 // upload writes one object. The object becomes visible only after its hash has been checked.
-func (r Restore) upload(ctx context.Context, object task.Object) error {
+func (r *Restore) upload(ctx context.Context, object task.Object) error {
 	body, err := r.Repository.Open(ctx, r.Item.ObjectPath(object), object.Digest)
 	if err != nil {
 		return err

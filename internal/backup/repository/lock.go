@@ -23,6 +23,7 @@ import (
 func NewS3(ctx context.Context, config task.S3) *s3.Client {
 	ctx, settings := fs.AddConfig(ctx)
 	settings.HTTPProxy = config.Proxy
+	settings.Transfers = SmallTransfers // it determines how many connections stay open
 	// This transport times out when a connection stalls, however long the transfer takes.
 	client := fshttp.NewClientCustom(ctx, func(transport *http.Transport) {
 		transport.DisableCompression = true

@@ -43,8 +43,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
-// Transfers is the number of objects that one agent transfers at a time. Each can buffer 10 MiB.
-const Transfers = 8
+const (
+	// Transfers is the number of objects that one agent transfers at a time. Each can buffer 10 MiB.
+	Transfers = 8
+	// SmallTransfers is that number for the small objects of a restore, whose time is mostly spent waiting for replies.
+	SmallTransfers = 32
+)
 
 // A Repository is the folder of one schedule. Its methods take paths as they are before encryption.
 type Repository struct {
@@ -104,7 +108,7 @@ func openVolume(ctx context.Context, destination task.Destination) (fs.Fs, error
 func openS3(ctx context.Context, destination task.Destination, scratch string) (fs.Fs, error) {
 	ctx, config := fs.AddConfig(ctx)
 	config.LowLevelRetries = 2
-	config.Transfers = Transfers
+	config.Transfers = SmallTransfers // it determines how many connections stay open
 	service := destination.S3
 	config.HTTPProxy = service.Proxy
 	if service.CA != nil {

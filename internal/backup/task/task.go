@@ -207,7 +207,8 @@ type Target struct {
 	Run string `json:"run,omitempty"`
 	// As is the name on the server in a Restore, where it is always set. The controller has created a bucket already.
 	As string `json:"as,omitempty"`
-	// Overwrite allows a Restore to replace a stream that was used, or to write into a bucket that has objects.
+	// Overwrite allows a Restore to replace a stream that was used, or to write into a bucket that has other objects than
+	// those of the copy.
 	Overwrite bool `json:"overwrite,omitempty"`
 }
 

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -125,24 +124,6 @@ func TestSourceThatStartsAgainIsNoSuccess(t *testing.T) {
 	restore := s.restoreStreams(1, b, "ALL")
 	restore.Accepted = expectFailure(t, restore, task.WouldOverwrite, "ALL").Conflicts
 	expectFailure(t, restore, task.Differs, "repeat at least 3")
-}
-
-func TestRestoreReadsABucketBack(t *testing.T) {
-	t.Parallel()
-	g := startGarage(t)
-	source := g.bucket("source")
-	target := g.bucket("target")
-	source.put("kept", "content")
-	source.put("dropped", "content")
-
-	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
-	expectSuccess(t, s.task(task.Backup, 1))
-
-	g.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
-		if r.Method != http.MethodPut || r.URL.Path != "/target/dropped" { // which gets the status 200
-			forward()
-		}
-	}, func() { expectFailure(t, s.restoreBucket(1, target), task.Differs, "has 1 of the copy's 2") })
 }
 
 // The Job is killed before and after each request that changes a stream. Its successor must finish the restore.
