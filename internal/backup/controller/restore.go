@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -50,6 +51,9 @@ func (r *restore) summary() string {
 	message := fmt.Sprintf("Run %s is restored (%s).", r.Status.Run, describeTotal(r.Status.Total))
 	if slices.ContainsFunc(r.Status.Items, func(item v1alpha1.Item) bool { return item.Run != r.Status.Run }) {
 		message += " Some copies are from earlier runs: see status.items."
+	}
+	if slices.ContainsFunc(r.Status.Items, func(item v1alpha1.Item) bool { return item.Problem != "" }) {
+		message += " Some buckets lack aliases or permissions that were added by hand: see status.items."
 	}
 	return message
 }
@@ -248,7 +252,7 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 		r.block(result.Conflicts)
 		return nil
 	}
-	if err := r.restoreSettings(ctx, routes, result.Items, found.Runs); err != nil {
+	if err := r.restoreSettings(ctx, routes, result, found.Runs); err != nil {
 		_ = r.Revoke(ctx, sources.ExceptNone) // the Job has ended. Whatever remains is revoked by a later reconcile
 
 		r.Status.Job = before // the next reconcile reads the result again
@@ -258,7 +262,7 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 		result.Failure = &task.Failure{Reason: task.RunNotFound, Message: task.Problems(found.Missing)}
 	}
 
-	r.recordItems(result.Items)
+	r.recordItems(r.warnOfWithheld(result.Items))
 	r.recordFailure(result)
 	r.finish(len(result.Items) > 0)
 	return nil
@@ -429,17 +433,19 @@ func (r *restore) buckets(ctx context.Context, route route) (*sources.Cluster, [
 	return cluster, buckets, err
 }
 
-func (r *restore) restoreSettings(ctx context.Context, routes []route, restored []task.Item, runs []task.Run) error {
-	isRestored := map[string]bool{}
-	for _, item := range restored {
-		isRestored[item.String()] = true
+// restoreSettings completes the buckets that the Job has restored, and adds what they still lack to its result.
+func (r *restore) restoreSettings(ctx context.Context, routes []route, result *task.Result, runs []task.Run) error {
+	restored := map[string]*task.Item{}
+	for i, item := range result.Items {
+		restored[item.String()] = &result.Items[i]
 	}
+	began := func(run string) time.Time { return runOf(runs, run).Started }
 
 	for _, route := range routes {
-		route.targets = slices.DeleteFunc(route.targets, func(target task.Target) bool {
-			item := task.Item{Kind: route.kind, Source: route.source, Name: target.Name}
-			return !isRestored[item.String()]
-		})
+		itemOf := func(target task.Target) *task.Item {
+			return restored[task.Item{Kind: route.kind, Source: route.source, Name: target.Name}.String()]
+		}
+		route.targets = slices.DeleteFunc(route.targets, func(target task.Target) bool { return itemOf(target) == nil })
 		if route.kind != task.Bucket || len(route.targets) == 0 {
 			continue
 		}
@@ -447,11 +453,34 @@ func (r *restore) restoreSettings(ctx context.Context, routes []route, restored 
 		if err != nil {
 			return err
 		}
-		for _, bucket := range buckets {
-			if err := cluster.RestoreSettings(ctx, bucket, runOf(runs, bucket.Run).Started); err != nil {
-				return err
+		shortfalls, err := cluster.RestoreSettings(ctx, buckets, began)
+		if err != nil {
+			return err
+		}
+
+		for i, shortfall := range shortfalls {
+			item := itemOf(buckets[i].Target)
+			if len(shortfall.Missing) > 0 {
+				result.Missing = append(result.Missing, item.Failed("it lacks %s", msgfmt.Names(shortfall.Missing)))
+			}
+			if len(shortfall.Withheld) > 0 {
+				item.Problem = "a Garage administrator must bring back " + msgfmt.Names(shortfall.Withheld)
 			}
 		}
 	}
+
+	if result.Failure == nil && len(result.Missing) > 0 {
+		result.Failure = &task.Failure{Reason: task.Differs, Message: task.Problems(result.Missing)}
+	}
 	return nil
+}
+
+// warnOfWithheld emits an event about the restored items that have a problem, and moves them to the front, because
+// the status lists only the first items.
+func (r *restore) warnOfWithheld(items []task.Item) []task.Item {
+	withheld := lists.Filter(items, func(item task.Item) bool { return item.Problem != "" })
+	if len(withheld) > 0 {
+		r.Events.Warning(r.object, nil, "AccessNotRestored", string(task.Restore), task.Problems(withheld))
+	}
+	return append(withheld, lists.Filter(items, func(item task.Item) bool { return item.Problem == "" })...)
 }

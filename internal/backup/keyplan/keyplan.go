@@ -142,7 +142,7 @@ func (s Share) Changes(want adminapi.Permissions) (deny, allow []adminapi.Permis
 		has[bucket.ID] = bucket.Permissions
 		excess := bucket.Permissions
 		if slices.Contains(s.Buckets, bucket.ID) {
-			excess = without(excess, want)
+			excess = Without(excess, want)
 		}
 		if excess != none {
 			deny = append(deny, adminapi.PermissionChange{BucketID: bucket.ID, KeyID: s.Key.ID, Permissions: excess})
@@ -150,13 +150,14 @@ func (s Share) Changes(want adminapi.Permissions) (deny, allow []adminapi.Permis
 	}
 
 	for _, id := range s.Buckets {
-		if without(want, has[id]) != none {
+		if Without(want, has[id]) != none {
 			allow = append(allow, adminapi.PermissionChange{BucketID: id, KeyID: s.Key.ID, Permissions: want})
 		}
 	}
 	return deny, allow
 }
 
-func without(a, b adminapi.Permissions) adminapi.Permissions {
+// Without returns the permissions of a that b lacks.
+func Without(a, b adminapi.Permissions) adminapi.Permissions {
 	return adminapi.Permissions{Read: a.Read && !b.Read, Write: a.Write && !b.Write, Owner: a.Owner && !b.Owner}
 }

@@ -41,16 +41,6 @@ type Bucket struct {
 	isOwnerUnknown bool
 }
 
-// settings is what a backup stores about a bucket.
-type settings struct {
-	Website   adminapi.Website         `json:"website,omitzero"`
-	Quotas    adminapi.Quotas          `json:"quotas,omitzero"`
-	Lifecycle []adminapi.LifecycleRule `json:"lifecycle,omitempty"`
-	CORS      []adminapi.CORSRule      `json:"cors,omitempty"`
-	// Marker names the GarageBucket that managed the bucket.
-	Marker string `json:"marker,omitempty"`
-}
-
 func (c *Cluster) isTenant() bool { return c.Name.Namespace != c.access.Owner.GetNamespace() }
 
 // resources returns the GarageBuckets of the owner's namespace that are in this cluster. An ID in the status of any
@@ -190,7 +180,7 @@ func fits(t *task.Task) bool {
 func (a Access) WarnOfSettings(buckets []string) {
 	if len(buckets) > 0 {
 		a.Events.Warning(a.Owner, nil, "SettingsTooLarge", string(task.Backup),
-			"These buckets are backed up without their website, lifecycle and CORS rules: "+msgfmt.Names(buckets))
+			"These buckets are backed up with no settings other than their quotas: "+msgfmt.Names(buckets))
 	}
 }
 
@@ -275,6 +265,7 @@ func (c *Cluster) Prepare(ctx context.Context, targets []task.Target, renames []
 	for i := range buckets {
 		bucket := &buckets[i]
 		manager := managers[bucket.As]
+		bucket.id = bucket.observed.ID
 		bucket.takeMarkers(markers)
 		if err := c.checkReceiver(*bucket, manager, renames); err != nil {
 			return nil, err
@@ -367,11 +358,11 @@ func (c *Cluster) refuseForeignBucket(alias string) error {
 func (c *Cluster) ensureBuckets(
 	ctx context.Context, targets []task.Target, managers map[string]*garagev1beta1.GarageBucket,
 ) ([]Bucket, error) {
-	listed, err := c.garage.ListBuckets(ctx)
-	if adminapi.IgnoreTooLarge(err) != nil {
-		return nil, err
+	listed, listErr := c.garage.ListBuckets(ctx)
+	if adminapi.IgnoreTooLarge(listErr) != nil {
+		return nil, listErr
 	}
-	named := map[string][]adminapi.Bucket{}
+	named := map[string][]adminapi.Bucket{} // concurrent changes on two nodes can leave several with one alias
 	for _, bucket := range listed {
 		for _, alias := range bucket.GlobalAliases {
 			named[alias] = append(named[alias], bucket)
@@ -379,35 +370,36 @@ func (c *Cluster) ensureBuckets(
 	}
 
 	buckets := make([]Bucket, len(targets))
+	var absent []*Bucket
 	for i, target := range targets {
-		observed, err := c.ensureBucket(ctx, target, managers[target.As], named[target.As])
-		if err != nil {
+		if manager := managers[target.As]; c.isTenant() && (manager == nil || lastID(manager) == "") {
+			return nil, c.refuseForeignBucket(target.As)
+		}
+
+		var err error
+		buckets[i].Target = target
+		switch matches := named[target.As]; {
+		case len(matches) == 1:
+			buckets[i].observed = matches[0]
+		case len(matches) > 1 || listErr != nil:
+			buckets[i].observed, err = c.garage.GetBucketByAlias(ctx, target.As)
+		}
+		if adminapi.IgnoreNotFound(err) != nil {
 			return nil, err
 		}
-		buckets[i] = Bucket{Target: target, id: observed.ID, observed: observed}
-	}
-	return buckets, nil
-}
-
-// ensureBucket takes the buckets that list the target's alias. Concurrent changes on two nodes can leave several.
-func (c *Cluster) ensureBucket(
-	ctx context.Context, target task.Target, manager *garagev1beta1.GarageBucket, named []adminapi.Bucket,
-) (adminapi.Bucket, error) {
-	if c.isTenant() && (manager == nil || lastID(manager) == "") {
-		return adminapi.Bucket{}, c.refuseForeignBucket(target.As)
-	}
-	if len(named) == 1 {
-		return named[0], nil
+		if buckets[i].observed.ID == "" {
+			absent = append(absent, &buckets[i])
+		}
 	}
 
-	observed, err := c.garage.GetBucketByAlias(ctx, target.As)
-	if errors.Is(err, adminapi.ErrNoSuchBucket) {
-		err = c.access.step(func() (err error) {
-			observed, err = c.createWithinLimits(ctx, target, manager)
-			return err
-		})
-	}
-	return observed, err
+	return buckets, c.access.stepEach(len(absent), func(i int) (err error) {
+		bucket := absent[i]
+		bucket.observed, err = c.createWithinLimits(ctx, bucket.Target, managers[bucket.As])
+		if errors.Is(err, adminapi.ErrBucketExists) {
+			bucket.observed, err = c.garage.GetBucketByAlias(ctx, bucket.As)
+		}
+		return err
+	})
 }
 
 func (c *Cluster) markerOf(manager *garagev1beta1.GarageBucket, alias string) marker.Bucket {
@@ -432,6 +424,10 @@ func (c *Cluster) createWithinLimits(
 		return adminapi.Bucket{}, err
 	}
 
+	if limits.Buckets != nil {
+		c.counting.Lock()
+		defer c.counting.Unlock()
+	}
 	count := func(time.Time) (int, error) {
 		all, err := c.garage.ListBuckets(ctx)
 		return marker.CountBuckets(all, s.Identity()), err
@@ -503,70 +499,4 @@ func (c *Cluster) checkLost(ctx context.Context, manager *garagev1beta1.GarageBu
 	}
 	return notReady(inspect(garagev1beta1.KindGarageBucket, client.ObjectKeyFromObject(manager)),
 		"Waiting for GarageBucket %s to create or rename its bucket", manager.Name)
-}
-
-func settingsOf(target task.Target) (saved settings) {
-	if json.Unmarshal(target.Settings, &saved) != nil {
-		return settings{}
-	}
-	return saved
-}
-
-// RestoreSettings applies the settings from a backup that began at the given time. Call it after the objects are
-// restored, because a quota could refuse them.
-func (c *Cluster) RestoreSettings(ctx context.Context, bucket Bucket, began time.Time) error {
-	blank := bucket
-	blank.observed = adminapi.Bucket{Created: began}
-	if blank.missingSettings(began) == (adminapi.BucketUpdate{}) { // not even a new bucket would get any
-		return nil
-	}
-	return c.once("configure "+bucket.As, func() error { return c.applySettings(ctx, bucket, began) })
-}
-
-func (c *Cluster) applySettings(ctx context.Context, bucket Bucket, began time.Time) (err error) {
-	bucket.observed, err = c.garage.GetBucket(ctx, bucket.id)
-	if err != nil {
-		return c.explain(err)
-	}
-	if update := bucket.missingSettings(began); update != (adminapi.BucketUpdate{}) {
-		if _, err := c.garage.UpdateBucket(ctx, bucket.id, update); err != nil {
-			return c.explain(err)
-		}
-		c.access.Emit("SettingsRestored", "Restored the settings of bucket %s", bucket.As)
-	}
-	return nil
-}
-
-// missingSettings returns the saved settings that neither the bucket nor its GarageBucket has. A bucket from before the
-// backup keeps its own. A copy under another name is not published, and its objects do not expire.
-func (b Bucket) missingSettings(began time.Time) (update adminapi.BucketUpdate) {
-	saved := settingsOf(b.Target)
-	has := b.observed
-	if has.Created.Before(began) {
-		return update
-	}
-	if b.As != b.Name {
-		saved = settings{Quotas: saved.Quotas}
-	}
-
-	// The manifests decide whether a bucket is still public, if its GarageBucket managed the website at the backup.
-	if slices.Contains(savedMarker(b.Target).Settings(), marker.SettingWebsite) {
-		saved.Website = adminapi.Website{}
-	}
-
-	var noQuotas adminapi.Quotas
-	if saved.Quotas != noQuotas && b.declared.Quotas == nil && has.Quotas == noQuotas {
-		update.Quotas = &saved.Quotas
-	}
-	if saved.Website.Enabled && b.declared.Website == nil && !has.Website.Enabled {
-		update.Website = &saved.Website
-	}
-	if len(saved.Lifecycle) > 0 && b.declared.Lifecycle == nil && len(has.Lifecycle) == 0 {
-		update.Lifecycle = &saved.Lifecycle
-	}
-
-	if len(saved.CORS) > 0 && b.declared.CORS == nil && len(has.CORS) == 0 {
-		update.CORS = &saved.CORS
-	}
-	return update
 }

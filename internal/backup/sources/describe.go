@@ -40,6 +40,10 @@ func descriptionOf(listed, observed adminapi.Bucket, to task.Destination) descri
 	if marked := marker.OfBucket(listed); marked.Identity != "" {
 		saved.Marker = marked.String()
 	}
+	if len(observed.GlobalAliases) > 1 {
+		saved.Aliases = observed.GlobalAliases
+	}
+	saved.Keys = undeclaredAccess(observed, saved.Marker != "")
 
 	var target task.Target
 	target.Settings, _ = json.Marshal(saved) // it cannot fail

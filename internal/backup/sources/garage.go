@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -32,6 +33,8 @@ type Cluster struct {
 
 	access Access
 	garage connect.Connection
+	// counting makes a tenant's concurrent creations take turns, each of which counts its buckets.
+	counting sync.Mutex
 }
 
 // Clusters returns the cluster of each of a schedule's sources. It sends no request to Garage.

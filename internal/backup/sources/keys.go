@@ -252,16 +252,10 @@ func aliasesOf(key adminapi.Key) (aliases []adminapi.Alias) {
 func sendEach[T any](
 	ctx context.Context, a Access, requests []T, send func(context.Context, T) (adminapi.Bucket, error),
 ) error {
-	for _, request := range requests {
-		err := a.step(func() error {
-			_, err := send(ctx, request)
-			return adminapi.IgnoreTooLarge(err)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return a.stepEach(len(requests), func(i int) error {
+		_, err := send(ctx, requests[i])
+		return adminapi.IgnoreTooLarge(err)
+	})
 }
 
 // activate makes the keys valid until the times in the journal.

@@ -1,6 +1,7 @@
 package sources
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"time"
@@ -16,6 +17,11 @@ const (
 	stepsTime = 10 * time.Second
 	// progressLifetime is how long the progress is remembered after the last reconcile that ran out of time.
 	progressLifetime = 10 * time.Minute
+	// parallelSteps bounds the concurrent requests about buckets. Most of their time is Garage's hash of the token, which
+	// it can compute on all of its cores.
+	parallelSteps = 8
+	// pauseTime lets the other objects have the worker between two reconciles of one preparation.
+	pauseTime = 100 * time.Millisecond
 )
 
 // gateBuckets waits for the controller to read, create or configure many buckets, or to grant a Job access to them.
@@ -50,7 +56,9 @@ type progress struct {
 	// described has the buckets that were read, and done the steps of once.
 	described map[string]description
 	done      map[string]bool
-	charge    memlimit.Cached
+	// configured has the Shortfall of each bucket whose settings were restored, by cluster and name.
+	configured sync.Map
+	charge     memlimit.Cached
 }
 
 func (a Access) progress() *progress {
@@ -84,6 +92,59 @@ func (a Access) step(work func() error) error {
 	return nil
 }
 
+// stepEach is like step for each index below count. It times the first step, and then runs as many of the others at a
+// time as a server that takes them in turn would finish within one reconcile's time.
+func (a Access) stepEach(count int, work func(i int) error) error {
+	if count == 0 {
+		return nil
+	}
+	p := a.Preparation
+	before := p.spent
+	if err := a.step(func() error { return work(0) }); err != nil {
+		return err
+	}
+	workers := stepsTime / max(p.spent-before, stepsTime/parallelSteps)
+
+	var mutex sync.Mutex // for the variables below, p.spent and the progress
+	var failed error
+	next := 1
+	counted := a.Clock.Now()
+	take := func() (i int, mayRun bool) {
+		mutex.Lock()
+		defer mutex.Unlock()
+		if next == count || failed != nil || p.spent >= stepsTime {
+			return 0, false
+		}
+		next++
+		return next - 1, true
+	}
+	record := func(err error) {
+		mutex.Lock()
+		defer mutex.Unlock()
+		failed = cmp.Or(failed, err)
+		if err == nil {
+			now := a.Clock.Now()
+			p.spent += now.Sub(counted)
+			counted = now
+			a.progress().steps++
+		}
+	}
+
+	var running sync.WaitGroup
+	for range max(int(workers), 1) {
+		running.Go(func() {
+			for i, mayRun := take(); mayRun; i, mayRun = take() {
+				record(work(i))
+			}
+		})
+	}
+	running.Wait()
+	if failed == nil && next < count {
+		return a.pause()
+	}
+	return failed
+}
+
 // once is like step, for work whose success the next reconcile cannot see.
 func (c *Cluster) once(name string, work func() error) error {
 	done := c.access.progress().done
@@ -111,5 +172,5 @@ func (a Access) pause() error {
 			Item: "the buckets", Position: fmt.Sprintf("%d steps", made.steps),
 			Left: []int64{-made.steps}, Attempt: made.began.Format(time.RFC3339),
 		})
-	return resource.Blocked(preparing).After(time.Second)
+	return resource.Blocked(preparing).After(pauseTime)
 }

@@ -1,0 +1,268 @@
+package sources
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+)
+
+// settings is what a backup stores about a bucket.
+type settings struct {
+	Website   adminapi.Website         `json:"website,omitzero"`
+	Quotas    adminapi.Quotas          `json:"quotas,omitzero"`
+	Lifecycle []adminapi.LifecycleRule `json:"lifecycle,omitempty"`
+	CORS      []adminapi.CORSRule      `json:"cors,omitempty"`
+	// Marker names the GarageBucket that managed the bucket.
+	Marker string `json:"marker,omitempty"`
+	// Aliases has the global aliases, if there are several.
+	Aliases []string `json:"aliases,omitempty"`
+	// Keys is the result of undeclaredAccess.
+	Keys []adminapi.BucketKey `json:"keys,omitempty"`
+}
+
+func settingsOf(target task.Target) (saved settings) {
+	if json.Unmarshal(target.Settings, &saved) != nil {
+		return settings{}
+	}
+	return saved
+}
+
+// undeclaredAccess returns the access to a bucket that no manifest brings back: that of the keys without a GarageKey,
+// and that of a key which has its own name for a bucket without a GarageBucket, as after it has created one through S3.
+func undeclaredAccess(bucket adminapi.Bucket, hasGarageBucket bool) (keys []adminapi.BucketKey) {
+	for _, key := range bucket.Keys {
+		label, marked := marker.SplitKey(key.Name)
+		isOfJob := keyplan.LabelOf(adminapi.Key{Name: key.Name}) != ""
+		isOwnBucket := len(key.LocalAliases) > 0 && !hasGarageBucket
+		if !isOfJob && (marked.IsZero() || isOwnBucket) {
+			key.Name = label
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// A Shortfall is what a bucket had at its backup, and lacks after its restore.
+type Shortfall struct {
+	// Missing has what Garage has refused or not stored. Withheld has what only an administrator can bring back.
+	Missing, Withheld []string
+}
+
+// RestoreSettings applies the saved settings of the buckets, and compares the result with them. began returns when a
+// run began. Call it after the objects are restored, because a quota could refuse them.
+func (c *Cluster) RestoreSettings(
+	ctx context.Context, buckets []Bucket, began func(run string) time.Time,
+) ([]Shortfall, error) {
+	configured := &c.access.progress().configured
+	nameOf := func(bucket Bucket) string { return c.Name.String() + " " + bucket.As }
+	pending := lists.Filter(buckets, func(bucket Bucket) bool {
+		_, isDone := configured.Load(nameOf(bucket))
+		return !isDone && bucket.hasSavedSettings()
+	})
+
+	err := c.access.stepEach(len(pending), func(i int) error {
+		shortfall, err := c.configure(ctx, pending[i], began(pending[i].Run))
+		if err == nil {
+			configured.Store(nameOf(pending[i]), shortfall)
+		}
+		return err
+	})
+	return lists.Map(buckets, func(bucket Bucket) Shortfall {
+		stored, _ := configured.Load(nameOf(bucket))
+		shortfall, _ := stored.(Shortfall)
+		return shortfall
+	}), c.explain(err)
+}
+
+// hasSavedSettings reports whether a new bucket would get anything.
+func (b Bucket) hasSavedSettings() bool {
+	saved := settingsOf(b.Target)
+	b.observed = adminapi.Bucket{}
+	return b.missingSettings(time.Time{}) != (adminapi.BucketUpdate{}) || len(saved.Aliases)+len(saved.Keys) > 0
+}
+
+// A configuration is the restore of one bucket's settings. observed is always Garage's last reply about the bucket.
+type configuration struct {
+	Bucket
+	Shortfall
+	cluster *Cluster
+}
+
+func (c *Cluster) configure(ctx context.Context, bucket Bucket, began time.Time) (_ Shortfall, err error) {
+	bucket.observed, err = c.garage.GetBucket(ctx, bucket.id)
+	if err != nil {
+		return Shortfall{}, err
+	}
+
+	r := &configuration{Bucket: bucket, cluster: c}
+	err = r.applySettings(ctx, began)
+	replacesLostBucket := bucket.As == bucket.Name && !bucket.observed.Created.Before(began)
+	if err != nil || !replacesLostBucket {
+		return r.Shortfall, err
+	}
+
+	saved := settingsOf(bucket.Target)
+	for _, alias := range saved.Aliases {
+		if err := r.addAlias(ctx, alias); err != nil {
+			return Shortfall{}, err
+		}
+	}
+	for _, key := range saved.Keys {
+		if err := r.addAccess(ctx, key); err != nil {
+			return Shortfall{}, err
+		}
+	}
+	return r.Shortfall, nil
+}
+
+// observe records the reply to a write. It ignores a refusal, after which the comparison finds what is missing.
+func (r *configuration) observe(reply adminapi.Bucket, err error) error {
+	if failure, failed := errors.AsType[*adminapi.Error](err); failed && failure.Class == adminapi.Refused {
+		return nil
+	}
+	if err == nil {
+		r.observed = reply
+	}
+	return err
+}
+
+func (r *configuration) applySettings(ctx context.Context, began time.Time) error {
+	update := r.missingSettings(began)
+	if update == (adminapi.BucketUpdate{}) {
+		return nil
+	}
+	if err := r.observe(r.cluster.garage.UpdateBucket(ctx, r.id, update)); err != nil {
+		return err
+	}
+	r.Missing = unapplied(update, r.observed)
+	if len(r.Missing) == 0 {
+		r.cluster.access.Emit("SettingsRestored", "Restored the settings of bucket %s", r.As)
+	}
+	return nil
+}
+
+// unapplied names the settings of an update that the bucket does not have. Garage 2.2 accepts rules and ignores them.
+func unapplied(update adminapi.BucketUpdate, has adminapi.Bucket) (names []string) {
+	equal := equality.Semantic.DeepEqual
+	if update.Quotas != nil && !equal(*update.Quotas, has.Quotas) {
+		names = append(names, "its quotas")
+	}
+	if update.Website != nil && *update.Website != has.Website {
+		names = append(names, "its website")
+	}
+	if update.Lifecycle != nil && !equal(*update.Lifecycle, has.Lifecycle) {
+		names = append(names, "its lifecycle rules (which need Garage 2.3)")
+	}
+	if update.CORS != nil && !equal(*update.CORS, has.CORS) {
+		names = append(names, "its CORS rules (which need Garage 2.3)")
+	}
+	return names
+}
+
+// addAlias gives the bucket a further name, such as the domain of its website. A tenant can write any name into its
+// backup, so it gets none.
+func (r *configuration) addAlias(ctx context.Context, alias string) error {
+	what := "the global alias " + alias
+	if slices.Contains(r.observed.GlobalAliases, alias) {
+		return nil
+	}
+	if r.cluster.isTenant() {
+		r.Withheld = append(r.Withheld, what)
+		return nil
+	}
+
+	err := r.observe(r.cluster.garage.AddBucketAlias(ctx, adminapi.Alias{BucketID: r.id, Global: alias}))
+	if !slices.Contains(r.observed.GlobalAliases, alias) {
+		r.Missing = append(r.Missing, what+" (which another bucket may have)")
+	}
+	return err
+}
+
+// addAccess returns a bucket without a GarageBucket to a key that had its own name for it. Any other access is only
+// reported, because an administrator may have withdrawn it since the backup.
+func (r *configuration) addAccess(ctx context.Context, key adminapi.BucketKey) error {
+	what := fmt.Sprintf("the access of key %s (%.64q)", key.ID, key.Name)
+	if hasAccess(r.observed, key) {
+		return nil
+	}
+	isOwnBucket := len(key.LocalAliases) > 0 && settingsOf(r.Target).Marker == ""
+	if !isOwnBucket || r.cluster.isTenant() {
+		r.Withheld = append(r.Withheld, what)
+		return nil
+	}
+
+	garage := r.cluster.garage
+	reply, err := garage.AllowBucketKey(ctx,
+		adminapi.PermissionChange{BucketID: r.id, KeyID: key.ID, Permissions: key.Permissions})
+	if errors.Is(err, adminapi.ErrNoSuchKey) { // the backup has no credentials of a key without a GarageKey
+		r.Withheld = append(r.Withheld, what)
+		return nil
+	}
+	if err := r.observe(reply, err); err != nil {
+		return err
+	}
+	for _, name := range key.LocalAliases {
+		alias := adminapi.Alias{BucketID: r.id, KeyID: key.ID, Local: name}
+		if err := r.observe(garage.AddBucketAlias(ctx, alias)); err != nil {
+			return err
+		}
+	}
+
+	if !hasAccess(r.observed, key) {
+		r.Missing = append(r.Missing,
+			fmt.Sprintf("the local aliases %q of key %s (which another bucket may have)", key.LocalAliases, key.ID))
+	}
+	return nil
+}
+
+// hasAccess reports whether a key has at least the wanted permissions and local aliases.
+func hasAccess(bucket adminapi.Bucket, want adminapi.BucketKey) bool {
+	has := lists.FirstOrZero(bucket.Keys, func(key adminapi.BucketKey) bool { return key.ID == want.ID })
+	hasAliases := lists.All(want.LocalAliases, func(name string) bool { return slices.Contains(has.LocalAliases, name) })
+	return hasAliases && keyplan.Without(want.Permissions, has.Permissions) == adminapi.Permissions{}
+}
+
+// missingSettings returns the saved settings that neither the bucket nor its GarageBucket has. A bucket from before the
+// backup keeps its own. A copy under another name is not published, and its objects do not expire.
+func (b Bucket) missingSettings(began time.Time) (update adminapi.BucketUpdate) {
+	saved := settingsOf(b.Target)
+	has := b.observed
+	if has.Created.Before(began) {
+		return update
+	}
+	if b.As != b.Name {
+		saved = settings{Quotas: saved.Quotas}
+	}
+
+	// The manifests decide whether a bucket is still public, if its GarageBucket managed the website at the backup.
+	if slices.Contains(savedMarker(b.Target).Settings(), marker.SettingWebsite) {
+		saved.Website = adminapi.Website{}
+	}
+
+	var noQuotas adminapi.Quotas
+	if saved.Quotas != noQuotas && b.declared.Quotas == nil && has.Quotas == noQuotas {
+		update.Quotas = &saved.Quotas
+	}
+	if saved.Website.Enabled && b.declared.Website == nil && !has.Website.Enabled {
+		update.Website = &saved.Website
+	}
+	if len(saved.Lifecycle) > 0 && b.declared.Lifecycle == nil && len(has.Lifecycle) == 0 {
+		update.Lifecycle = &saved.Lifecycle
+	}
+
+	if len(saved.CORS) > 0 && b.declared.CORS == nil && len(has.CORS) == 0 {
+		update.CORS = &saved.CORS
+	}
+	return update
+}
