@@ -1,14 +1,16 @@
-// Package identities collects the Secrets that Holdfast has generated in a namespace, and decides which of them a
-// recovery brings back.
+// Package identities collects the Secrets that Holdfast has generated in a namespace, decides which of them a
+// recovery brings back, and compares the result with the backup.
 package identities
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -102,8 +104,7 @@ func secretNames(resource *unstructured.Unstructured) []string {
 // export returns the Secret as a backup stores it. With owner references, Kubernetes would delete a restored copy.
 func export(secret corev1.Secret, resource *unstructured.Unstructured) corev1.Secret {
 	// During a rotation, the status has the new key before the Secret does.
-	idKey := cmp.Or(text(resource, "spec", "secretTemplate", "accessKeyIdKey"), "access-key-id")
-	isCurrent := string(secret.Data[idKey]) == text(resource, "status", "accessKeyId")
+	isCurrent := string(secret.Data[idField(resource)]) == text(resource, "status", "accessKeyId")
 	revision := text(resource, "status", "rotationRevision")
 	delete(secret.Annotations, corev1.LastAppliedConfigAnnotation)
 	delete(secret.Annotations, annotationRevision)
@@ -129,4 +130,57 @@ func WhyWithheld(secret *corev1.Secret, manifests []*unstructured.Unstructured) 
 		return of.Kind + " " + of.Name + " was rotated after the backup"
 	}
 	return ""
+}
+
+// Compare describes each of the restored Secrets whose credentials are not in use. Call it after the controllers have
+// reconciled their resources, because they generate other credentials if they cannot use the restored ones.
+func Compare(ctx context.Context, live client.Reader, restored []corev1.Secret) (differences []string, err error) {
+	for _, saved := range restored {
+		difference, err := compare(ctx, live, &saved)
+		if apierrors.IsNotFound(err) {
+			difference = err.Error()
+		} else if err != nil {
+			return nil, err
+		}
+		if difference != "" {
+			differences = append(differences, "Secret "+saved.Namespace+"/"+saved.Name+": "+difference)
+		}
+	}
+	return differences, nil
+}
+
+func compare(ctx context.Context, live client.Reader, saved *corev1.Secret) (difference string, err error) {
+	var current corev1.Secret
+	if err := live.Get(ctx, client.ObjectKeyFromObject(saved), &current); err != nil {
+		return "", err
+	}
+	isKept := func(field string) bool { return bytes.Equal(current.Data[field], saved.Data[field]) }
+
+	of := OwnerOf(saved)
+	if of.Kind != garagev1beta1.KindGarageKey {
+		if of.Kind == authv1beta1.KindNatsUser || isKept("seed") { // a user's credentials are renewed
+			return "", nil
+		}
+		return "it has another seed than the backup", nil
+	}
+
+	key := &unstructured.Unstructured{}
+	key.SetGroupVersionKind(garagev1beta1.GroupVersion.WithKind(of.Kind))
+	if err := live.Get(ctx, client.ObjectKey{Namespace: saved.Namespace, Name: of.Name}, key); err != nil {
+		return "", err
+	}
+	id := string(saved.Data[idField(key)])
+	secretField := cmp.Or(text(key, "spec", "secretTemplate", "secretAccessKeyKey"), "secret-access-key")
+	switch {
+	case !isKept(idField(key)) || !isKept(secretField):
+		return "it has other credentials than the backup's key " + id, nil
+	case text(key, "status", "accessKeyId") != id:
+		return "GarageKey " + of.Name + " does not use the backup's key " + id, nil
+	}
+	return "", nil
+}
+
+// idField returns the field of a GarageKey's Secret that has the access key ID.
+func idField(key *unstructured.Unstructured) string {
+	return cmp.Or(text(key, "spec", "secretTemplate", "accessKeyIdKey"), "access-key-id")
 }
