@@ -116,6 +116,12 @@ var goals = map[string]float64{
 	"BackupBucket/large verify-MiB":          256,
 	"BackupBucket/large restore-MiB":         256,
 
+	"RestoreObjects/alike time/stock":     1.25,
+	"RestoreObjects/alike restore-MiB":    256,
+	"RestoreObjects/metadata time/stock":  1.25,
+	"RestoreObjects/metadata restore-MiB": 256,
+	"RestoreBuckets time/bare":            1.5,
+
 	"Large/nats oom-kills":         0,
 	"Large/nats no-endpoint-s":     0,
 	"Large/nats false-alarms":      0,
@@ -183,7 +189,7 @@ func benchCommand(ctx context.Context, r *repo, args []string) error {
 }
 
 // benchServers returns the servers for the benchmarks that match pattern. Only ImageChange needs an older Garage, and
-// only three benchmarks need the stock backup tools. Both take several minutes to compile.
+// only a few benchmarks need the stock backup tools. Both take several minutes to compile.
 func benchServers(pattern string) servers {
 	s := sourceServers(true, "")
 	top, _, _ := strings.Cut(pattern, "/")
@@ -196,6 +202,7 @@ func benchServers(pattern string) servers {
 	}
 	s.rclone = selects("BackupStream") || selects("BackupBucket") || selects("BackupBusyKeys")
 	s.natsTools = s.rclone || selects("Large")
+	s.rclone = s.rclone || selects("RestoreObjects")
 	return s
 }
 

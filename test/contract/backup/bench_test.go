@@ -108,6 +108,11 @@ func BenchmarkBackupBucket(b *testing.B) {
 
 // seed writes objects without the SDK's client and without checksums, which together cost as much as the server.
 func seed(g *garage, into *bucket, objects, size int) {
+	seedWith(g, into, objects, size, func(http.Header, int) {})
+}
+
+// seedWith is like seed, and lets addHeaders extend the request for each object.
+func seedWith(g *garage, into *bucket, objects, size int, addHeaders func(header http.Header, i int)) {
 	const writers, unsigned = 16, "UNSIGNED-PAYLOAD"
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: writers}}
 	signer := v4.NewSigner()
@@ -121,6 +126,7 @@ func seed(g *garage, into *bucket, objects, size int) {
 			address := fmt.Sprintf("%s/%s/%03d/object-%d", g.S3, into.name, i%100, i)
 			request := must.Get(http.NewRequest(http.MethodPut, address, bytes.NewReader(random(size))))
 			request.Header = http.Header{"Content-Type": {"text/plain"}, "X-Amz-Content-Sha256": {unsigned}}
+			addHeaders(request.Header, i)
 			must.Do(signer.SignHTTP(request.Context(), key, request, unsigned, "s3", into.Region, time.Now()))
 			reply, err := client.Do(request)
 			must.Do(err)

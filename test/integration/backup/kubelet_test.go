@@ -25,7 +25,7 @@ import (
 
 // A kubelet stands in for the Job controller and the kubelet. It runs the real agent in this process.
 type kubelet struct {
-	t      *testing.T
+	tb     testing.TB
 	client client.Client
 
 	mu     sync.Mutex
@@ -45,15 +45,15 @@ const (
 	killLate
 )
 
-func startKubelet(t *testing.T, c client.Client) *kubelet {
-	t.Helper()
-	k := &kubelet{t: t, client: c, output: map[string][]byte{}}
+func startKubelet(tb testing.TB, c client.Client) *kubelet {
+	tb.Helper()
+	k := &kubelet{tb: tb, client: c, output: map[string][]byte{}}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		utilwait.UntilWithContext(t.Context(), k.sync, 50*time.Millisecond)
+		utilwait.UntilWithContext(tb.Context(), k.sync, 50*time.Millisecond)
 	}()
-	t.Cleanup(func() { <-done })
+	tb.Cleanup(func() { <-done })
 	return k
 }
 
@@ -77,7 +77,7 @@ func (k *kubelet) sync(ctx context.Context) {
 			continue
 		}
 		if err := k.run(ctx, &job); client.IgnoreNotFound(err) != nil && ctx.Err() == nil {
-			k.t.Errorf("running Job %s: %v", job.Name, err)
+			k.tb.Errorf("running Job %s: %v", job.Name, err)
 		}
 	}
 }
@@ -100,7 +100,7 @@ func (k *kubelet) run(ctx context.Context, job *batchv1.Job) error {
 	}
 	var log bytes.Buffer
 	exit := &corev1.ContainerStateTerminated{FinishedAt: metav1.Now()}
-	work.ScratchDir = k.t.TempDir()
+	work.ScratchDir = k.tb.TempDir()
 	if decided == killEarly {
 		err = task.Write(&log, task.Report{Progress: &task.Progress{Done: 1, Total: 1}})
 	} else if agent.Run(ctx, work, &log) != nil {
