@@ -116,6 +116,8 @@ var goals = map[string]float64{
 	"BackupBucket/large verify-MiB":          256,
 	"BackupBucket/large restore-MiB":         256,
 
+	"RestoreStream time/stock":            1.25,
+	"RestoreStream restore-MiB":           256,
 	"RestoreObjects/alike time/stock":     1.25,
 	"RestoreObjects/alike restore-MiB":    256,
 	"RestoreObjects/metadata time/stock":  1.25,
@@ -201,8 +203,8 @@ func benchServers(pattern string) servers {
 		s.garage = s.garage[len(s.garage)-1:]
 	}
 	s.rclone = selects("BackupStream") || selects("BackupBucket") || selects("BackupBusyKeys")
-	s.natsTools = s.rclone || selects("Large")
-	s.rclone = s.rclone || selects("RestoreObjects")
+	s.natsTools = s.rclone || selects("Large") || selects("RestoreStream")
+	s.rclone = s.rclone || selects("RestoreObjects") || selects("RestoreStream")
 	return s
 }
 

@@ -208,22 +208,11 @@ func (r *Recovery) startServers(ctx context.Context) error {
 func (r *Recovery) observe(
 	ctx context.Context, manifest *unstructured.Unstructured,
 ) (message string, isPending bool, err error) {
-	if stageOf(manifest) != servers || strings.HasSuffix(manifest.GetKind(), "ReferenceGrant") {
+	if !hasStatus(manifest) {
 		return "", false, nil
 	}
-
-	var status struct {
-		Conditions []metav1.Condition
-		Waits      common.Waits
-	}
-
-	live := manifest.DeepCopy()
-	if err := r.Session.Get(ctx, client.ObjectKeyFromObject(live), live); err != nil {
-		return "", false, err
-	}
-
-	encoded, _ := json.Marshal(live.Object["status"]) // it was JSON
-	if err := json.Unmarshal(encoded, &status); err != nil {
+	status, err := r.readStatus(ctx, manifest)
+	if err != nil {
 		return "", false, err
 	}
 
@@ -242,4 +231,27 @@ func (r *Recovery) observe(
 		return "", false, nil
 	}
 	return cmp.Or(wait.Message(status.Waits), "It is not Ready yet."), !wait.NeedsUser(status.Waits), nil
+}
+
+// hasStatus reports whether a manifest is that of a server or its resources, with a Ready condition.
+func hasStatus(manifest *unstructured.Unstructured) bool {
+	return stageOf(manifest) == servers && !strings.HasSuffix(manifest.GetKind(), "ReferenceGrant")
+}
+
+// A resourceStatus has the fields that all kinds share.
+type resourceStatus struct {
+	Conditions []metav1.Condition
+	Waits      common.Waits
+}
+
+func (r *Recovery) readStatus(ctx context.Context, manifest *unstructured.Unstructured) (resourceStatus, error) {
+	var status resourceStatus
+	live := manifest.DeepCopy()
+	if err := r.Session.Get(ctx, client.ObjectKeyFromObject(live), live); err != nil {
+		return status, err
+	}
+
+	encoded, _ := json.Marshal(live.Object["status"]) // it was JSON
+	err := json.Unmarshal(encoded, &status)
+	return status, err
 }

@@ -44,8 +44,8 @@ type Recovery struct {
 	Withdraw func(*v1alpha1.HoldfastRestore)
 
 	folders []folder
-	// secrets are those to create.
-	secrets []corev1.Secret
+	// secrets are those to create, and present those that exist with the same content.
+	secrets, present []corev1.Secret
 }
 
 func refuse(format string, args ...any) error {
@@ -74,6 +74,9 @@ func (r *Recovery) Run(ctx context.Context) error {
 		if err := r.apply(ctx, finished, applications); err != nil {
 			return err
 		}
+	}
+	if err := r.checkResult(ctx); err != nil {
+		return err
 	}
 
 	r.Printer.Field(view.Green, "Done", "The recovery is complete. The status command shows what remains.")
@@ -133,6 +136,8 @@ func (r *Recovery) planSecret(ctx context.Context, secret corev1.Secret) error {
 			nameOf(&secret), secret.Namespace)
 	case !maps.EqualFunc(existing.Data, secret.Data, bytes.Equal):
 		r.Printer.Field(view.Yellow, "Kept", "Secret "+nameOf(&secret)+" exists, and differs from the backup.")
+	default:
+		r.present = append(r.present, secret)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/test/support/inventory"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
 const (
@@ -20,8 +21,9 @@ const (
 	largeMessages = 52_000
 	smallMessages = 500
 	messageBytes  = 4096
-	// objects is the number in each bucket, and more than one page of a listing.
-	objects = 1100
+	// One bucket has manyObjects, which is more than one page of a listing, and the other has fewObjects.
+	manyObjects = 1100
+	fewObjects  = 50
 	// declaredAcks is the number of messages that the NatsConsumers have acknowledged.
 	declaredAcks = 100
 )
@@ -86,8 +88,9 @@ func (d *drill) fill(users map[string][]byte) {
 		value(invoices.PutBytes(ctx, fmt.Sprint(i, ".pdf"), random(500_000)))(d)
 	}
 
-	for keyName, bucket := range map[string]string{"app": "data", "reports": "reports"} {
-		key := d.key(keyName, bucket)
+	for key, objects := range map[realgarage.Bucket]int{
+		d.key("app", "data"): manyObjects, d.key("reports", "reports"): fewObjects,
+	} {
 		for i := range objects {
 			d.Expect(key.Put(ctx, d.garage, fmt.Sprint(i), random(i))).To(gomega.Succeed())
 		}

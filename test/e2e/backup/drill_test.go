@@ -81,7 +81,9 @@ func TestRecoveryFromTotalLoss(t *testing.T) {
 
 	before := d.inventory(users)
 	maps.DeleteFunc(before, func(path, _ string) bool { return strings.Contains(path, formerKey.AccessKey) })
-	for suffix, count := range map[string]int{"/messages": 10, "/position": 22, "/secret": 2, "/object": 2 * objects} {
+	for suffix, count := range map[string]int{
+		"/messages": 10, "/position": 22, "/secret": 2, "/object": manyObjects + fewObjects,
+	} {
 		d.Expect(before.Count(suffix)).To(gomega.Equal(count), suffix)
 	}
 	previous := string(value(owner.ReadCluster(t.Context(), d.env.Client))(d))
