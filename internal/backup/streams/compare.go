@@ -216,9 +216,10 @@ func (d *description) laggingMajority() (lagging []string) {
 }
 
 // isUntouched reports whether no client has published to the target or consumed from it since the archive was
-// restored. Replacing it with the same archive then loses nothing.
+// restored. Replacing it with the same archive then loses nothing. A shorter stream does not count, because a client
+// can have published to the part that an interrupted transfer has left.
 func (e expectation) isUntouched(t target) bool {
-	if t.description == nil || t.isLeaderless() || t.State.LastSeq > e.lastSequence || len(t.silent) > 0 {
+	if t.description == nil || t.isLeaderless() || t.State.LastSeq != e.lastSequence || len(t.silent) > 0 {
 		return false
 	}
 

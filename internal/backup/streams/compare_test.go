@@ -51,7 +51,7 @@ func TestTargetIsComparedWithItsArchive(t *testing.T) {
 		"leaderless": {target: target{description: described(0, leaderless)}, pending: "the stream has no leader"},
 		"truncated": {
 			target: target{description: described(9, majority), consumers: live(3, 7)},
-			lost:   "its messages end at sequence 9 of 10", isUntouched: true,
+			lost:   "its messages end at sequence 9 of 10",
 		},
 		"only on the leader": {
 			target:  target{description: described(10, minority), consumers: live(3, 7)},

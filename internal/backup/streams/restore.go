@@ -231,7 +231,8 @@ func (r *Restore) Apply(ctx context.Context) error {
 
 	config := r.Client.withRoomForConsumers(ctx, a, r.config(a.Config, current))
 	err = r.replaceOrPutBack(ctx, a, config, current)
-	if err != nil && failure.Reason(err) != task.Differs {
+	mayStay := failure.Reason(err) == task.Differs || failure.Reason(err) == task.WouldOverwrite
+	if err != nil && !mayStay {
 		return err
 	}
 	finishErr := r.finish(ctx, a.Config, err == nil)
@@ -313,8 +314,9 @@ func (r *Restore) replaceOrPutBack(ctx context.Context, a *archive, config objec
 		return err
 	}
 
-	// A stream that lacks only a consumer or a setting is worth keeping, unless the earlier stream had messages.
-	if failure.Reason(err) == task.Differs && (previous == nil || r.facts(current).IsUnused()) {
+	// A stream that differs is worth keeping, unless it is known to lack something and the earlier stream had messages.
+	isWorse := errors.Is(err, errLost) && previous != nil && !r.facts(current).IsUnused()
+	if failure.Reason(err) == task.Differs && !isWorse {
 		return err
 	}
 	if previous == nil {

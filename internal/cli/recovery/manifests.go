@@ -40,6 +40,8 @@ const (
 	// configuration starts no client, and the servers can need it.
 	configuration
 	servers
+	// streams has the JetStream resources. They follow the data, which they reclaim, instead of creating empty streams.
+	streams
 	// applications has everything unknown, and the schedules. It follows the data.
 	applications
 	// finished has the backups, restores and copies, which ran in the previous cluster.
@@ -61,6 +63,8 @@ func stageOf(manifest *unstructured.Unstructured) stage {
 		return applications
 	case kind.Group == v1alpha1.GroupVersion.Group:
 		return finished
+	case kind.Group == jetstreamv1beta1.GroupVersion.Group:
+		return streams
 	case kube.OwnsGroup(kind.Group):
 		return servers
 	case slices.Contains(configurationGroups, kind.Group):
@@ -208,7 +212,7 @@ func (r *Recovery) startServers(ctx context.Context) error {
 func (r *Recovery) observe(
 	ctx context.Context, manifest *unstructured.Unstructured,
 ) (message string, isPending bool, err error) {
-	if !hasStatus(manifest) {
+	if !hasStatus(manifest) || stageOf(manifest) != servers {
 		return "", false, nil
 	}
 	status, err := r.readStatus(ctx, manifest)
@@ -217,10 +221,7 @@ func (r *Recovery) observe(
 	}
 
 	orphans := meta.FindStatusCondition(status.Conditions, authv1beta1.ConditionOrphanedKeys)
-	ready := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady)
 	switch {
-	case ready != nil && ready.Reason == jetstreamv1beta1.ReasonRestoring: // an earlier attempt has begun the restore
-		return "", false, nil
 	case orphans != nil:
 		return "No data is restored while undeclared keys are valid. " + orphans.Message, true, nil
 	case meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionReady):
@@ -235,7 +236,8 @@ func (r *Recovery) observe(
 
 // hasStatus reports whether a manifest is that of a server or its resources, with a Ready condition.
 func hasStatus(manifest *unstructured.Unstructured) bool {
-	return stageOf(manifest) == servers && !strings.HasSuffix(manifest.GetKind(), "ReferenceGrant")
+	isOurs := stageOf(manifest) == servers || stageOf(manifest) == streams
+	return isOurs && !strings.HasSuffix(manifest.GetKind(), "ReferenceGrant")
 }
 
 // A resourceStatus has the fields that all kinds share.

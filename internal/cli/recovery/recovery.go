@@ -44,8 +44,10 @@ type Recovery struct {
 	Withdraw func(*v1alpha1.HoldfastRestore)
 
 	folders []folder
-	// secrets are those to create, and present those that exist with the same content.
-	secrets, present []corev1.Secret
+	// identities are the Secrets that must be in use in the end, and secrets those among them to create.
+	identities, secrets []corev1.Secret
+	// problems has what the resources lack after the restore.
+	problems []string
 }
 
 func refuse(format string, args ...any) error {
@@ -62,6 +64,8 @@ func (r *Recovery) Run(ctx context.Context) error {
 		r.restoreIdentities,
 		r.startServers,
 		r.restoreData,
+		r.applyStreams,
+		r.checkResult,
 	}
 
 	for _, step := range steps {
@@ -75,8 +79,8 @@ func (r *Recovery) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := r.checkResult(ctx); err != nil {
-		return err
+	if len(r.problems) > 0 {
+		return refuse("the data is restored, but the recovery is not complete. The status command shows what to do next")
 	}
 
 	r.Printer.Field(view.Green, "Done", "The recovery is complete. The status command shows what remains.")
@@ -121,6 +125,7 @@ func (r *Recovery) planSecret(ctx context.Context, secret corev1.Secret) error {
 		return nil
 	}
 
+	r.identities = append(r.identities, secret)
 	var existing corev1.Secret
 	err := r.Session.Get(ctx, client.ObjectKeyFromObject(&secret), &existing)
 	switch {
@@ -136,8 +141,6 @@ func (r *Recovery) planSecret(ctx context.Context, secret corev1.Secret) error {
 			nameOf(&secret), secret.Namespace)
 	case !maps.EqualFunc(existing.Data, secret.Data, bytes.Equal):
 		r.Printer.Field(view.Yellow, "Kept", "Secret "+nameOf(&secret)+" exists, and differs from the backup.")
-	default:
-		r.present = append(r.present, secret)
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package recovery
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -18,33 +17,30 @@ import (
 // reclaimTimeout is how long the resources get to reclaim their restored streams and buckets.
 const reclaimTimeout = 3 * time.Minute
 
-// checkResult fails unless every resource is Ready and uses its restored credentials. The permissions of keys and
-// users, and the declared settings, return only through their resources. It holds nothing back, so that one broken
-// resource does not keep all applications down.
+func (r *Recovery) applyStreams(ctx context.Context) error {
+	r.Printer.Heading("Applying the streams and consumers, and checking all resources")
+	return r.apply(ctx, streams)
+}
+
+// checkResult records each resource that is not Ready or does not use its restored credentials. The permissions of
+// keys and users, and the declared settings, return only through their resources. The recovery then goes on, so that
+// one broken resource does not keep all applications down.
 func (r *Recovery) checkResult(ctx context.Context) error {
-	r.Printer.Heading("Checking the resources and their credentials")
-	var problems []string
 	deadline := time.Now().Add(reclaimTimeout)
 	err := utilwait.PollUntilContextCancel(ctx, pollInterval, true, func(ctx context.Context) (_ bool, err error) {
-		problems, err = r.findUnready(ctx)
-		return len(problems) == 0 || time.Now().After(deadline), err
+		r.problems, err = r.findUnready(ctx)
+		return len(r.problems) == 0 || time.Now().After(deadline), err
 	})
 	if err != nil {
 		return err
 	}
 
-	differences, err := identities.Compare(ctx, r.Session, slices.Concat(r.secrets, r.present))
-	if err != nil {
-		return err
-	}
-	problems = append(problems, differences...)
-	for _, problem := range problems {
+	differences, err := identities.Compare(ctx, r.Session, r.identities)
+	r.problems = append(r.problems, differences...)
+	for _, problem := range r.problems {
 		r.Printer.Field(view.Red, "Missing", problem)
 	}
-	if len(problems) > 0 {
-		return refuse("the data is restored, but the recovery is not complete. The status command shows what to do next")
-	}
-	return nil
+	return err
 }
 
 // findUnready describes each resource that is not Ready.

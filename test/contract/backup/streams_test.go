@@ -190,12 +190,28 @@ func TestKilledStreamRestoreResumes(t *testing.T) {
 	accounts := startNATS(t, "", 1)
 	source := accounts[0]
 	target := accounts[1]
+	used := accounts[2]
 	must.Get(source.CreateStream(t.Context(), jetstream.StreamConfig{Name: "BIG"}))
 	source.publish(500, func(int) (string, []byte) { return "BIG", random(10_000) })
 
 	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
 	expectSuccess(t, s.task(task.Backup, 1))
 
+	s.killRestore(t, target)
+	expectSuccess(t, s.restoreStreams(1, target, "BIG"))
+	expectEqual(t, "messages", target.messages("BIG"), source.messages("BIG"))
+
+	killed := s.killRestore(t, used)
+	gomega.NewWithT(t).Eventually(func() (*jetstream.PubAck, error) { // once the server has given up on the transfer
+		return used.Publish(t.Context(), "BIG", []byte("newer"))
+	}, time.Minute).ShouldNot(gomega.BeNil())
+	expectFailure(t, killed, task.WouldOverwrite, "BIG")
+	expectFailure(t, s.restoreStreams(1, used, "BIG"), task.WouldOverwrite, "BIG")
+}
+
+// killRestore kills the agent during a restore of the stream BIG, and returns its task.
+func (s schedule) killRestore(t *testing.T, target *account) task.Task {
+	t.Helper()
 	kill := make(chan *os.Process, 1)
 	restore := s.restoreStreams(1, target.pausing(t, towardsServer, 3<<20, func() { must.Do((<-kill).Kill()) }), "BIG")
 	cmd := command(t, restore)
@@ -208,8 +224,7 @@ func TestKilledStreamRestoreResumes(t *testing.T) {
 	if partial := target.info("BIG").State.Msgs; partial == 0 || partial == 500 {
 		t.Fatalf("the killed restore left %d messages, want a part", partial)
 	}
-	expectSuccess(t, s.restoreStreams(1, target, "BIG"))
-	expectEqual(t, "messages", target.messages("BIG"), source.messages("BIG"))
+	return restore
 }
 
 // A cluster keeps the name of a stream whose restore failed, although it reports that the stream does not exist.

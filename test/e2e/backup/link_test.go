@@ -5,6 +5,7 @@ package backup_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -91,11 +92,8 @@ func (l *slowLink) renewOldServers(ctx context.Context) error {
 		return err
 	}
 	return framework.Until(ctx, 100*time.Second, "the servers to start again", func(ctx context.Context) (bool, string) {
-		info, err := l.describe(ctx)
-		if err != nil {
-			return false, err.Error()
-		}
-		return info.Cluster.Leader != "", "no leader"
+		_, err := l.describe(ctx)
+		return err == nil || errors.Is(err, jetstream.ErrStreamNotFound), fmt.Sprint(err)
 	})
 }
 

@@ -8,8 +8,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
-// restoringKey is in the metadata of a stream while the backup agent restores it.
-const restoringKey = "backup.holdfast.dev/restoring"
+const (
+	// restorePrefix starts the metadata keys in which the backup agent records a restore.
+	restorePrefix = "backup.holdfast.dev/"
+	// RestoringKey is in the metadata of a stream while the backup agent restores it.
+	RestoringKey = restorePrefix + "restoring"
+)
 
 // A Marker is what the controller records in the metadata of a server object. It is stored with the data, so it
 // outlives the resource.
@@ -43,7 +47,7 @@ func (c Config) Owner() Marker {
 }
 
 // IsBeingRestored reports whether a HoldfastRestore has begun to write the stream, and has not finished.
-func (c Config) IsBeingRestored() bool { return c.metadataWithout()[restoringKey] != nil }
+func (c Config) IsBeingRestored() bool { return c.metadataWithout()[RestoringKey] != nil }
 
 // IsMarked reports whether c has any part of a marker.
 func (c Config) IsMarked() bool { return !Same(c, c.Unmarked(), "metadata") }

@@ -160,7 +160,7 @@ func (s Spec) Omittable(paths []string) (names []string) {
 
 // Fill sets the unset fields to their values in current.
 func (s Spec) Fill(current Config) {
-	current = current.With(Config{"metadata": current.metadataWithout(serverPrefix, markerPrefix)})
+	current = current.With(Config{"metadata": current.metadataWithout(serverPrefix, markerPrefix, restorePrefix)})
 	if s.isBucket() {
 		current["compression"] = current.Text("compression") == "s2"
 		// Origins that a spec cannot express stay unmanaged, so that the next sync does not rewrite them.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 )
 
@@ -33,7 +33,7 @@ func (s *session) awaitRestore(ctx context.Context, current *jsapi.Info) error {
 	w := gateRestored.Closedf("The stream %s is being restored from a backup.", name).
 		Measuring(wait.Measure{Item: "the restore", Position: fmt.Sprint("sequence ", last), Left: []int64{-int64(last)}}).
 		With(wait.Do("If the HoldfastRestore was cancelled or has failed, run the restore again"),
-			wait.Do("Or delete the incomplete stream", "nats", "stream", "rm", "--", name).
-				Discarding(loss.Whole("stream", name)))
+			wait.Do("To keep the stream as it is, remove "+config.RestoringKey+" from its metadata",
+				"nats", "stream", "edit", "--interactive", "--", name))
 	return resource.Blocked(w).After(movePollInterval)
 }
