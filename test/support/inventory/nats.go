@@ -169,7 +169,9 @@ func (inv Inventory) AddUser(ctx context.Context, name string, conn *nats.Conn) 
 	var info struct {
 		Data struct {
 			User, Account string
-			Permissions   struct{ Publish, Subscribe struct{ Allow, Deny []string } }
+			Permissions   struct {
+				Publish, Subscribe struct{ Allow, Deny []string }
+			}
 		}
 	}
 	if err := json.Unmarshal(reply.Data, &info); err != nil {
