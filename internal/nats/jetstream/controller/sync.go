@@ -288,6 +288,10 @@ func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info,
 		s.Events.Warning(s.Object, nil, "Recreated", "Create",
 			fmt.Sprintf("The %s was lost with its messages. Created an empty one.", s.Title()))
 		s.Status.Server = v1beta1.ServerStatus{}
+	case next.Action == lifecycle.Create && s.hasLostPosition(ctx, info):
+		s.drift = fmt.Sprintf("The %s was lost with its position. The controller created it again. It starts where "+
+			"its deliverPolicy says, and so can repeat or skip messages.", s.Title())
+		s.Events.Warning(s.Object, nil, "Recreated", "Create", s.drift)
 	case s.IsApplied():
 		s.drift = s.describeRecreation()
 		s.Events.Action(s.Object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.Title()))
@@ -297,6 +301,19 @@ func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info,
 		log.FromContext(ctx).Info(fmt.Sprintf("Created %s.", s.Title()), "reason", "Created")
 	}
 	return info, nil
+}
+
+// hasLostPosition reports whether a new consumer replaces one that had a position. It sends no request for a first one.
+func (s *session) hasLostPosition(ctx context.Context, consumer *jsapi.Info) bool {
+	if !s.IsConsumer() || s.Status.Server.Created == "" {
+		return false
+	}
+
+	stream, err := s.api.Parent(ctx)
+	if err != nil { // the consumer exists now, so a later reconcile could not report the loss
+		stream = nil
+	}
+	return lifecycle.HasLostPosition(s.Status.Server.Created, consumer, stream)
 }
 
 // describeRecreation explains why an object that was in sync had to be created again. The server keeps no record of

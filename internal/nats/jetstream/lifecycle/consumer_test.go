@@ -14,6 +14,34 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 )
 
+func TestConsumerWithAThresholdLosesItsPositionUnlessItCanHaveExpired(t *testing.T) {
+	created := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
+	used := jsapi.State{Messages: 1, LastSeq: 1}
+	for name, tc := range map[string]struct {
+		age    time.Duration
+		stream *jsapi.Info
+		want   bool
+	}{
+		"older than its threshold":   {age: time.Hour, stream: &jsapi.Info{State: used}},
+		"younger than its threshold": {age: time.Minute, stream: &jsapi.Info{State: used}, want: true},
+		"lost with its stream": {
+			age: time.Hour, stream: &jsapi.Info{State: used, Created: created.Add(time.Minute)}, want: true,
+		},
+		"unknown stream": {age: time.Minute, want: true},
+	} {
+		consumer := &jsapi.Info{Created: created.Add(tc.age)}
+		if err := json.Unmarshal([]byte(`{"inactive_threshold": 3600000000000}`), &consumer.Config); err != nil {
+			t.Fatal(err)
+		}
+
+		got := HasLostPosition(v1beta1.Timestamp(created.Format(time.RFC3339)), consumer, tc.stream)
+
+		if got != tc.want {
+			t.Errorf("%s: HasLostPosition = %t, want %t", name, got, tc.want)
+		}
+	}
+}
+
 // usedConsumer returns a synced NatsConsumer that has delivered a message. It is the only consumer of a stream with
 // five messages.
 func usedConsumer(t *testing.T, spec string, stream config.Config) State {
