@@ -298,8 +298,10 @@ func (f *operatorFixture) finish() {
 	for _, pod := range f.list("v1", "Pod") {
 		f.patch(&pod, `{"metadata":{"annotations":{"holdfast.dev/taken-over":null}}}`)
 	}
-	for _, cluster := range f.list("garage.rajsingh.info/v1beta2", "GarageCluster") {
-		f.Must(f.Client.Status().Patch(f.Context(), &cluster, client.RawPatch(types.MergePatchType, []byte(
+	resources := slices.Concat(f.list("garage.rajsingh.info/v1beta2", "GarageCluster"),
+		f.list("garage.rajsingh.info/v1beta1", "GarageBucket", "GarageKey"))
+	for _, resource := range resources {
+		f.Must(f.Client.Status().Patch(f.Context(), &resource, client.RawPatch(types.MergePatchType, []byte(
 			`{"status":{"conditions":[{"type":"Ready","status":"True","reason":"Ready","message":"",`+
 				`"lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`))))
 	}

@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -183,6 +184,39 @@ func (s *Source) awaitRollout(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// awaitResources waits for the buckets and keys that worked before. The handover has removed their conditions, so Ready
+// means that Holdfast's operator has compared their settings, permissions and Secrets with Garage.
+func (s *Source) awaitResources(ctx context.Context) error {
+	for _, saved := range s.objects.of(v1beta1.KindGarageBucket, v1beta1.KindGarageKey) {
+		wasReady := text(saved, "status", "phase") == "Ready" || readyOf(saved).Status == metav1.ConditionTrue
+		if !wasReady {
+			continue
+		}
+
+		live := &object{}
+		live.SetGroupVersionKind(saved.GroupVersionKind())
+		err := s.Client.Get(ctx, client.ObjectKeyFromObject(saved), live)
+		if apierrors.IsNotFound(err) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+
+		if ready := readyOf(live); ready.Status != metav1.ConditionTrue {
+			why := msgfmt.Because(describe(saved)+" is not Ready", strings.TrimSuffix(ready.Message, "."))
+			return takeover.Waiting("%s. For the remedy, run kubectl holdfast status -n %s", why, saved.GetNamespace())
+		}
+	}
+	return nil
+}
+
+// readyOf returns the Ready condition of a resource, or the zero value.
+func readyOf(resource *object) metav1.Condition {
+	conditions := as[withConditions](resource).Status.Conditions
+	return ptr.Deref(meta.FindStatusCondition(conditions, v1beta1.ConditionReady), metav1.Condition{})
 }
 
 // cleanUp removes garage-operator's keys from the Nodes, and deletes the records. It deletes recordDone last, so

@@ -205,6 +205,7 @@ func (s *Source) steps() []takeover.Step {
 		{Name: "You install Holdfast", Final: true, Run: s.awaitHoldfast},
 		{Name: "Revoke garage-operator's admin tokens", Run: s.revokeTokens},
 		{Name: "Wait for the operator to replace the Pods, one at a time", Run: s.awaitRollout},
+		{Name: "Wait until the buckets and keys that were Ready are Ready again", Run: s.awaitResources},
 		{Name: "Remove garage-operator's labels from Nodes, and delete the saved objects", Run: s.cleanUp},
 	} {
 		step.Run = s.whileStopped(step.Run)
