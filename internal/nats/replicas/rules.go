@@ -100,13 +100,6 @@ func (g Group) Unexplained(c Causes) (servers []string) {
 // CountsDiffer reports whether a replica counts fewer messages than another, beyond the tolerance.
 func (g Group) CountsDiffer() bool { return len(g.Unexplained(Causes{})) > 0 }
 
-// CountsAsMany reports whether the server's replica has as many subjects as any, and its count is within the tolerance.
-func (g Group) CountsAsMany(server string) bool {
-	r := g.On(server)
-	hasMore := func(other Replica) bool { return r.Subjects.below(other.Subjects) || g.lacks(r, other) }
-	return !slices.ContainsFunc(g.Replicas, hasMore)
-}
-
 // HasEverySequence reports whether the counts alone show that the server's replica lacks no message of another.
 func (g Group) HasEverySequence(server string) bool {
 	r := g.On(server)

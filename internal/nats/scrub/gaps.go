@@ -26,33 +26,13 @@ type doubt struct {
 	gaps   seqset.Set
 	// after is the server's state once the files had been read.
 	after monitorapi.StreamState
-	// addsUp is true if the counts alone suggest that nothing is missing.
+	// addsUp is true if the count alone shows that nothing is missing.
 	addsUp bool
 	// unwritten has the sequences that the server may yet write, to the block with this number or a later one.
 	unwritten seqset.Set
 	block     int
 	// outline is nil unless the report needs it.
 	outline *Outline
-}
-
-// A census counts the records that a limit per subject has not deleted. It is the weaker evidence for a stream without
-// an index.
-type census struct {
-	limit    int64
-	subjects map[uint64]int64
-	messages uint64
-}
-
-func (c *census) add(m record) {
-	count, isListed := c.subjects[m.subject]
-	if c.limit > 0 && count == c.limit {
-		return
-	}
-
-	c.messages++
-	if c.limit > 0 && (isListed || len(c.subjects) < maxSubjects) {
-		c.subjects[m.subject]++
-	}
 }
 
 // addSeam notes the gap before a block.
@@ -82,28 +62,23 @@ func (r *replica) doubt(result Stream, server Server) doubt {
 		result:    result,
 		gaps:      gaps.Within(after.State.FirstSeq, before.LastSeq).Without(r.deleted.Set()).Without(r.index.absent),
 		after:     after.State,
-		addsUp:    r.addsUp(after.State),
+		addsUp:    r.matchesCount && !r.replacesValues() && !hasDeletions(before, after.State),
 		unwritten: r.unwritten(),
 		block:     r.block,
 	}
 
-	// An exact count suffices if the index is newer than the gaps, and so knows what their messages had replaced.
-	isExact := result.Sequences != nil && result.Sequences.Readable.Count() == before.Messages
+	// The count needs no confirmation if the index is newer than the gaps, and so knows what was deleted in them.
 	isCovered := len(d.gaps.Within(r.index.last+1, before.LastSeq)) == 0
-	if d.addsUp && isExact && isCovered && len(d.unwritten) == 0 && !hasDeletions(before, after.State) {
+	if d.addsUp && isCovered && len(d.unwritten) == 0 {
 		return doubt{result: result}
 	}
 	return d
 }
 
-// addsUp reports whether the files have as many messages as the server counts. Without a limit per subject, result has
-// compared them, which is exact unless messages were deleted meanwhile.
-func (r *replica) addsUp(after monitorapi.StreamState) bool {
-	before := r.before.State
-	if r.census.limit > 0 {
-		return r.census.messages >= min(before.Messages, after.Messages)
-	}
-	return !hasDeletions(before, after)
+// replacesValues reports whether a message can delete earlier ones. Their records can then make up the count of a lost
+// block.
+func (r *replica) replacesValues() bool {
+	return r.before.Config.MaxMsgsPer > 0 || r.before.Config.AllowRollup
 }
 
 func hasDeletions(before, after monitorapi.StreamState) bool {
@@ -140,7 +115,7 @@ func (s *scan) resolveDoubts(ctx context.Context) error {
 			case isDecided[i]:
 				s.add(d.asLoss(), nil)
 			case isLastAttempt || (!isIndexed(now.State) && !d.awaitsWrites()):
-				s.add(d.withoutIndex(), d.outline)
+				s.addWithoutIndex(d)
 			default:
 				open = append(open, d)
 			}
@@ -197,10 +172,11 @@ func (d doubt) asLoss() Stream {
 	return result
 }
 
-func (d doubt) withoutIndex() Stream {
-	result := d.result
+// addWithoutIndex reports a stream whose gaps no index has explained.
+func (s *scan) addWithoutIndex(d doubt) {
 	if !d.addsUp || d.awaitsWrites() {
-		result.Unverified = "it has no index that explains the gaps between its files; verify it while it is idle"
+		d.result.Unverified = "it has no index that explains the gaps between its files"
+		d.result.NeedsComparison = d.outline != nil && !d.awaitsWrites()
 	}
-	return result
+	s.add(d.result, d.outline)
 }

@@ -34,6 +34,8 @@ type index struct {
 	blocks []int
 	// subjects counts the other sequences by subjectKey. It is empty if that is unknown.
 	subjects map[uint64]uint64
+	// isTooLarge is true if the file exceeds maxIndex, and so was not read.
+	isTooLarge bool
 }
 
 // isExact reports whether every sequence up to last that is not absent had a message.

@@ -193,6 +193,9 @@ func (s *scan) conclude(r *replica, earlier finding) (found finding, isFinal boo
 	case isConfirmed:
 		d.outline = s.outline(r, result)
 		s.record(d)
+		if r.index.isTooLarge || r.before.State.Subjects > maxSubjects {
+			s.report.UncheckedSubjects = append(s.report.UncheckedSubjects, r.id)
+		}
 	case found.reads == maxReads:
 		s.add(Stream{StreamID: r.id, Created: result.Created, Unverified: "each read of it had another result"}, nil)
 	default:

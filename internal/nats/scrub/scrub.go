@@ -61,6 +61,8 @@ type Report struct {
 	Intact int `json:"intact"`
 	// Streams has the selected streams or, without a selection, those that are not intact.
 	Streams []Stream `json:"streams,omitempty"`
+	// UncheckedSubjects has the streams with too many subjects to compare them with the index.
+	UncheckedSubjects []StreamID `json:"uncheckedSubjects,omitempty"`
 	// Outlines has those of the replicated streams without damage.
 	Outlines []Outline `json:"outlines,omitempty"`
 	// Surplus is the result of a search. It omits the streams of which the other server lacks nothing.
@@ -77,6 +79,8 @@ type Stream struct {
 	FirstLost uint64 `json:"firstLost,omitempty"`
 	// Unverified explains why some data could not be judged.
 	Unverified string `json:"unverified,omitempty"`
+	// NeedsComparison is true if that concerns only gaps, and ends if no other replica has a message in them.
+	NeedsComparison bool `json:"needsComparison,omitempty"`
 	// Sequences is nil unless it was requested, is complete, and fits in the report.
 	Sequences *Sequences `json:"sequences,omitempty"`
 }

@@ -279,7 +279,7 @@ func TestMissingFileOfABusyBucketIsReported(t *testing.T) {
 		return l.scan(Request{}).Streams
 	}
 
-	l.Expect(scan(0)).To(gomega.BeEmpty())
+	l.Expect(scan(0)).To(gomega.ConsistOf(gomega.HaveField("Unverified", gomega.ContainSubstring("no index"))))
 	l.Expect(scan(time.Hour)).To(gomega.BeEmpty())
 
 	l.ok(nil, os.Remove(l.store.Dir+"/$G/streams/S/msgs/2.blk"))
@@ -328,6 +328,36 @@ func (l *lab) expectLostOverwritesReported(header nats.Header) {
 
 	l.ok(nil, os.Remove(blocks[3]))
 	l.Expect(scan()).To(gomega.ConsistOf(gomega.HaveField("Damage", gomega.HaveSuffix("(sequence 10-12)"))))
+
+	l.tb.Log("No index ever appears.")
+	l.ok(nil, os.Remove(path))
+	l.store.IndexInterval = 0
+	l.store.Query = func(context.Context) (Server, error) { return *state, nil }
+	l.Expect(l.scan(Request{}).Streams).To(gomega.ConsistOf(gomega.And(
+		gomega.HaveField("Unverified", gomega.ContainSubstring("no index")), gomega.HaveField("NeedsComparison", false))))
+
+	state.Streams[StreamID{Account: "$G", Name: "S"}].Config.Replicas = 3
+	l.Expect(l.scan(Request{}).Streams).To(gomega.ConsistOf(gomega.HaveField("NeedsComparison", true)))
+}
+
+func TestReportNamesAStreamWithTooManySubjects(t *testing.T) {
+	l := start(t, os.Getenv(realnats.ProgramVariable), "")
+	stream, err := l.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "S", Subjects: []string{"S.>"}})
+	l.ok(nil, err)
+	const batch = 5000 // the server drops messages if too many wait for the stream
+	for i := range maxSubjects {
+		if (i+1)%batch == 0 {
+			l.publish("S", i)
+		} else {
+			l.ok(nil, l.js.Conn().Publish(fmt.Sprint("S.", i), nil))
+		}
+	}
+	l.Expect(stream.Info(t.Context())).To(gomega.HaveField("State.NumSubjects", gomega.BeEquivalentTo(maxSubjects)))
+	l.Expect(l.scan(Request{})).To(gomega.Equal(Report{Intact: 1}))
+
+	l.publish("S", maxSubjects)
+
+	l.Expect(l.scan(Request{}).UncheckedSubjects).To(gomega.ConsistOf(StreamID{Account: "$G", Name: "S"}))
 }
 
 func TestTrimmedStreamHasEveryReadableMessage(t *testing.T) {

@@ -100,7 +100,7 @@ func (s *scan) searchAll(ctx context.Context) error {
 		found, why := s.search(ctx, o)
 		if why != "" {
 			s.report.Surplus = append(s.report.Surplus, Surplus{StreamID: o.StreamID, Unknown: why})
-		} else if len(found.difference.Unrecorded) > 0 {
+		} else if found.difference.Count() > 0 {
 			open = append(open, found)
 		}
 	}
@@ -168,7 +168,7 @@ func (s *scan) confirm(ctx context.Context, found *search, isLate bool) (hasEnde
 	now := s.server.Streams[found.id]
 	latest := s.presentIndex(ctx, found.id)
 	found.difference = found.difference.Without(latest.absent.Union(seqset.Between(1, max(now.State.FirstSeq, 1)-1)))
-	count := found.difference.Unrecorded.Count()
+	count := found.difference.Count()
 	if !now.Created.Equal(found.before.Created) {
 		s.report.Surplus = append(s.report.Surplus, Surplus{StreamID: found.id, Unknown: "it was removed meanwhile"})
 		return true
@@ -185,6 +185,8 @@ func (s *scan) confirm(ctx context.Context, found *search, isLate bool) (hasEnde
 		unnoticed = 0
 	}
 	lost, isCertain := found.difference.Lost(unnoticed)
+	isExplained := len(found.difference.Unrecorded) == 0 || (isCertain && len(lost) == 0)
+	undecided := found.difference.Undecided.Count()
 
 	isRepeated := found.previous > 0
 	isSteady := found.caughtUp != nil && count == found.previous // or the replica is still applying deletions
@@ -192,9 +194,11 @@ func (s *scan) confirm(ctx context.Context, found *search, isLate bool) (hasEnde
 
 	surplus := Surplus{StreamID: found.id}
 	switch {
-	case isCertain && len(lost) == 0:
+	case isExplained && undecided == 0:
 		return true
-	case isCertain && isSteady:
+	case isExplained && isSteady && undecided > unnoticed:
+		surplus.Unknown = "it has more messages, which a loss or a changed subject transform can explain"
+	case !isExplained && isCertain && isSteady:
 		surplus.Messages = lost.Count()
 		surplus.Sequences = lost.String()
 		surplus.Span = seqset.Range{First: lost[0].First, Last: lost[len(lost)-1].Last}

@@ -33,6 +33,25 @@ func TestSearchFindsOnlyMessagesThatStillExist(t *testing.T) {
 	l.Expect(search(200)).To(gomega.ConsistOf(gomega.HaveField("Sequences", "102-200")))
 }
 
+// The other replica has lost a block of overwrites. It counts the old values instead, so the counts are equal.
+func TestSearchDoesNotExcuseLostOverwritesUnderATransform(t *testing.T) {
+	l := start(t, os.Getenv(realnats.ProgramVariable), "")
+	transform := &jetstream.SubjectTransformConfig{Source: "S.>", Destination: "stored.>"}
+	l.create(jetstream.StreamConfig{Name: "S", MaxMsgsPerSubject: 1, SubjectTransform: transform})
+	const keys = 200
+	for i := range 2 * keys {
+		l.publish("S", i%keys)
+	}
+	search := func(first, last uint64) []Surplus {
+		o := Outline{StreamID: StreamID{Account: "$G", Name: "S"}, Unrecorded: seqset.Between(first, last).Pack()}
+		return l.scan(Request{Outlines: []Outline{o}}).Surplus
+	}
+
+	l.Expect(search(1, keys)).To(gomega.BeEmpty(), "old values")
+	l.Expect(search(keys+1, keys+50)).
+		To(gomega.ConsistOf(gomega.HaveField("Unknown", gomega.ContainSubstring("transform"))))
+}
+
 // A server starts no writer for a block if its first record after a restart is a deletion.
 func TestDelayedWritesAreLostOnlyIfTheyNeverAppear(t *testing.T) {
 	l := start(t, os.Getenv(realnats.ProgramVariable), "")

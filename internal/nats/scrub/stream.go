@@ -51,13 +51,14 @@ type replica struct {
 	// sequence of a record so far.
 	seams       seqset.Builder
 	reached     uint64
-	census      census
 	isEncrypted bool
 	// isPartial is true if some messages may not have been seen.
 	isPartial  bool
 	unverified string
-	// lost is Sequences.Lost of the result.
-	lost seqset.Set
+	// lost is Sequences.Lost of the result. matchesCount is true if the files have exactly as many messages as the server
+	// counted before the read.
+	lost         seqset.Set
+	matchesCount bool
 }
 
 func blockName(number int) string { return strconv.Itoa(number) + ".blk" }
@@ -105,11 +106,7 @@ func (s *scan) readReplica(ctx context.Context, r *replica) error {
 	}
 	r.isEncrypted = key != nil
 	r.index = s.readIndex(ctx, r.id, key)
-	r.census = census{limit: r.before.Config.MaxMsgsPer, subjects: map[uint64]int64{}}
-	defer func() { // to free their memory
-		r.index.subjects = nil
-		r.census.subjects = nil
-	}()
+	defer func() { r.index.subjects = nil }() // to free their memory
 
 	numbers, _, err := s.blocks(r.id)
 	if err != nil {
@@ -140,7 +137,7 @@ func (s *scan) readReplica(ctx context.Context, r *replica) error {
 func (s *scan) readIndex(ctx context.Context, id StreamID, key *fileKey) index {
 	data, err := s.readFile(ctx, s.streamFile(id, "msgs/"+indexFile), maxIndex)
 	if err != nil {
-		return index{}
+		return index{isTooLarge: errors.Is(err, errTooLarge)}
 	}
 	return openIndex(data, id.Name, key)
 }
@@ -298,9 +295,6 @@ func (r *replica) addMessage(m record) {
 		return
 	}
 
-	if !r.index.absent.Has(m.sequence) {
-		r.census.add(m)
-	}
 	if !r.index.countOff(m) {
 		r.misfiled.Add(m.sequence, m.sequence)
 	}
@@ -327,7 +321,7 @@ func (r *replica) unwritten() seqset.Set {
 // written returns the sequence up to which no write is delayed. Records are written in order, so that of a deletion
 // counts. Under a limit per subject it does not, because old values can make up the count of a lost last block.
 func (r *replica) written() uint64 {
-	if r.census.limit > 0 {
+	if r.before.Config.MaxMsgsPer > 0 {
 		return r.reached
 	}
 	return max(r.reached, r.lastDeleted)
@@ -358,6 +352,7 @@ func (r *replica) result(after monitorapi.StreamState) Stream {
 	expected := lasting(r.before.State, after)
 	lost := r.holes.Set().Within(first, last).Without(gone)
 	explained := found.Readable.Count() + r.held.Dropped + lost.Count() + unwritten.Count()
+	r.matchesCount = explained == r.before.State.Messages
 
 	var problems []string
 	if len(r.corruptBlocks) > 0 {
@@ -395,6 +390,6 @@ func (r *replica) result(after monitorapi.StreamState) Stream {
 
 func (r *replica) canTrim() bool {
 	hasDoubtfulRecords := r.unverified != "" || len(r.misfiled.Set()) > 0
-	mayReviveValues := r.census.limit > 0 && !r.index.isExact()
+	mayReviveValues := r.before.Config.MaxMsgsPer > 0 && !r.index.isExact()
 	return !r.isEncrypted && !hasDoubtfulRecords && !mayReviveValues && r.reached >= r.before.State.LastSeq
 }

@@ -224,6 +224,16 @@ func TestEditAndLose(t *testing.T) {
 			for _, s := range trials[:lossyTrials] {
 				l.Must(js.DeleteStream(t.Context(), s.name))
 			}
+			l.Expect(l.untilVerified("without the losses").Verification.Members).To(gomega.HaveEach(gomega.Or(
+				gomega.HaveField("Result", common.Verified),
+				gomega.HaveField("Message", gomega.ContainSubstring("a changed subject transform")))))
+
+			t.Log("Only a transform that was changed under a limit per subject leaves a difference undecided.")
+			for _, s := range trials[lossyTrials:] {
+				if s.edit == "transform" && s.after.MaxMsgsPerSubject > 0 {
+					l.Must(js.DeleteStream(t.Context(), s.name))
+				}
+			}
 			l.Expect(l.untilVerified("without them").Verification.Result).To(gomega.Equal(common.Verified))
 		})
 	}
@@ -310,6 +320,36 @@ func (l *disks) logReplicas(s *trial) {
 		counts := state.Streams[scrub.StreamID{Account: "$G", Name: s.name}].State
 		l.Logf("%s on %s: %+v, blocks %v, failed checks %+v", s.name, server, counts, sizes, health.Errors)
 	}
+}
+
+// The server counts the old values again, so the counts of all replicas stay equal.
+func TestLostOverwritesUnderATransformAreNotVerified(t *testing.T) {
+	tier.Exhaustive(t)
+	l := startDisksUnder(t, 1, "", scrubbing)
+	js, end := connect(t, l.clientURL("demo-0"))
+	defer end()
+	config := jetstream.StreamConfig{
+		Name: "latest", Subjects: []string{"latest.>"}, Replicas: 3, MaxMsgsPerSubject: 1, MaxBytes: smallBlocks,
+		SubjectTransform: &jetstream.SubjectTransformConfig{Source: "latest.>", Destination: "stored.>"},
+	}
+	l.ok(realnats.CreateStream(t.Context(), js, config))
+	config.MaxBytes = -1
+	l.ok(js.UpdateStream(t.Context(), config))
+
+	// The first values fill nine blocks. Two thirds of each remain, so that the server does not compact them.
+	const keys, blockOfOverwrites = 600, 10
+	for _, stride := range []int{1, 3} {
+		for key := 0; key < keys; key += stride {
+			l.ok(js.Publish(t.Context(), fmt.Sprintf("latest.%03d", key), make([]byte, payloadSize)))
+		}
+	}
+	l.Expect(l.untilVerified("intact").Verification.Result).To(gomega.Equal(common.Verified))
+
+	l.dropBlock("demo-1", "latest", blockOfOverwrites)
+
+	l.Expect(l.untilVerified("after the loss").Verification.Members).To(gomega.ContainElement(gomega.And(
+		gomega.HaveField("Name", "demo-1"), gomega.HaveField("Result", common.NotCompared),
+		gomega.HaveField("Message", gomega.ContainSubstring("subject transform")))))
 }
 
 func TestLostKeysAfterARaisedHistoryFailAVerification(t *testing.T) {

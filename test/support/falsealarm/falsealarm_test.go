@@ -13,7 +13,7 @@ func TestAlarmsOfAStatus(t *testing.T) {
 	result := func(result, message string) string {
 		return `{"verification": {"members": [{"result": "` + result + `", "message": "` + message + `"}]}}`
 	}
-	const busy = "stream $G/queue: " + noIndex + "; verify it while it is idle"
+	const busy = "stream $G/queue: " + noIndex
 
 	for name, tc := range map[string]struct {
 		status string

@@ -20,7 +20,7 @@ const (
 	MaxSkew = time.Minute
 	// consumerDelay is how long a running server may need to learn of a new consumer.
 	consumerDelay = 2 * time.Second
-	// maxCandidates limits a Judge to about 15 MiB.
+	// maxCandidates limits a Judge to about 17 MiB.
 	maxCandidates = 200_000
 )
 
@@ -33,8 +33,6 @@ type Former struct {
 	// PerSubject is the lowest limit per subject, or 0. Interest is true if the retention was Interest.
 	PerSubject uint64 `json:"perSubject,omitempty"`
 	Interest   bool   `json:"interest,omitempty"`
-	// Transform is true if the counts allow that the replicas began to apply the present transform at different sequences.
-	Transform bool `json:"transform,omitempty"`
 }
 
 // Join returns bounds that excuse what either does.
@@ -44,7 +42,6 @@ func (f Former) Join(other Former) Former {
 		Until:      max(f.Until, other.Until),
 		PerSubject: Stricter(f.PerSubject, other.PerSubject),
 		Interest:   f.Interest || other.Interest,
-		Transform:  f.Transform || other.Transform,
 	}
 }
 
@@ -76,9 +73,10 @@ func (r Rules) perSubject() uint64 {
 	return uint64(max(r.Config.MaxMsgsPer, 0))
 }
 
-// mayBeRegrouped reports whether another server can have counted other messages towards the limit of this subject.
+// mayBeRegrouped reports whether another server can have counted other messages towards the limit of this subject. Each
+// applies a changed transform at its own moment, and the files do not show whether there was a change.
 func (r Rules) mayBeRegrouped(m Message) bool {
-	return r.Former.Transform && r.Config.MaxMsgsPer > 0 && r.isTransformed(m)
+	return r.Config.MaxMsgsPer > 0 && r.isTransformed(m)
 }
 
 // mayBeReplacedElsewhere reports whether another server can have stored the message under another subject, and have
@@ -127,7 +125,8 @@ type Judge struct {
 type count struct{ all, former uint64 }
 
 type candidate struct {
-	sequence, key uint64
+	sequence, key  uint64
+	mayBeRegrouped bool
 	// reached is its subject's count with this message.
 	reached count
 }
@@ -156,13 +155,15 @@ func (j *Judge) Add(m Message) {
 	isLacking := j.unrecorded.Has(m.Sequence) || isTrimmed
 	switch {
 	case !isLacking || j.isExcused(m):
-	case j.rules.perSubject() == 0 && j.rules.Former.PerSubject == 0:
+	case j.rules.perSubject() == 0 && j.rules.Former.PerSubject == 0 && !j.rules.mayBeRegrouped(m):
 		j.required.Add(m.Sequence, m.Sequence)
 	case len(j.candidates) == maxCandidates:
 		j.isFull = true
 	default:
 		j.counts[m.Key] = reached
-		j.candidates = append(j.candidates, candidate{sequence: m.Sequence, key: m.Key, reached: reached})
+		j.candidates = append(j.candidates, candidate{
+			sequence: m.Sequence, key: m.Key, mayBeRegrouped: j.rules.mayBeRegrouped(m), reached: reached,
+		})
 	}
 }
 
@@ -170,7 +171,7 @@ func (j *Judge) Add(m Message) {
 func (j *Judge) isExcused(m Message) bool {
 	maxAge := j.rules.Config.MaxAge
 	isExpiring := maxAge > 0 && j.rules.Now.Sub(m.Time) > maxAge-MaxSkew
-	if isExpiring || m.Sequence < j.rules.Former.First || j.rules.mayBeRegrouped(m) {
+	if isExpiring || m.Sequence < j.rules.Former.First {
 		return true
 	}
 
@@ -196,18 +197,25 @@ func (j *Judge) awaits(c monitorapi.Consumer, m Message) bool {
 // Difference returns the result after the last message, and false if there were too many to judge.
 func (j *Judge) Difference() (d Difference, isComplete bool) {
 	displaces := func(later, limit uint64) bool { return limit > 0 && later >= limit }
+	var undecided seqset.Builder
 	for _, c := range j.candidates {
 		total := j.counts[c.key]
 		isDisplaced := displaces(total.all-c.reached.all, j.rules.perSubject()) ||
 			displaces(total.former-c.reached.former, j.rules.Former.PerSubject)
-		if !isDisplaced {
+		switch {
+		case isDisplaced:
+		case c.mayBeRegrouped:
+			undecided.Add(c.sequence, c.sequence)
+		default:
 			j.required.Add(c.sequence, c.sequence)
 		}
 	}
 
 	required := j.required.Set()
-	d = Difference{Unrecorded: required.Intersect(j.unrecorded), Trimmed: required.Without(j.unrecorded)}
-	return d, !j.isFull && j.required.Dropped == 0
+	d = Difference{
+		Unrecorded: required.Intersect(j.unrecorded), Trimmed: required.Without(j.unrecorded), Undecided: undecided.Set(),
+	}
+	return d, !j.isFull && j.required.Dropped+undecided.Dropped == 0
 }
 
 // A Difference has the messages that no known setting excuses.
@@ -217,12 +225,21 @@ type Difference struct {
 	// Trimmed has those that it has removed from its beginning, according to its own files. That shows a limit, which has
 	// then removed all older messages too.
 	Trimmed seqset.Set
+	// Undecided has those without a record that it has either lost, or replaced after a change of the subject transform.
+	Undecided seqset.Set
 }
 
 // Without omits the messages that turn out to be deleted here as well.
 func (d Difference) Without(deleted seqset.Set) Difference {
-	return Difference{Unrecorded: d.Unrecorded.Without(deleted), Trimmed: d.Trimmed.Without(deleted)}
+	return Difference{
+		Unrecorded: d.Unrecorded.Without(deleted),
+		Trimmed:    d.Trimmed.Without(deleted),
+		Undecided:  d.Undecided.Without(deleted),
+	}
 }
+
+// Count returns the number of messages of which the other replica has no record.
+func (d Difference) Count() uint64 { return d.Unrecorded.Count() + d.Undecided.Count() }
 
 // Lost returns the messages that the other replica has lost. Up to unnoticed messages may be deleted here as well, and
 // isCertain is false if that could change whether there are any.

@@ -30,8 +30,8 @@ func interest(created int64, ackFloor uint64, of *filters) Rules {
 	return Rules{Config: config{Retention: "interest"}, Consumers: []monitorapi.Consumer{c}}
 }
 
-func transform(history int64, countsAllow bool) Rules {
-	rules := Rules{Config: config{MaxMsgsPer: history}, Former: Former{Transform: countsAllow}}
+func transform(history int64) Rules {
+	rules := Rules{Config: config{MaxMsgsPer: history}}
 	rules.Config.Transform.Source = "b"
 	rules.Config.Transform.Destination = "c{{wildcard(1)}}"
 	return rules
@@ -52,25 +52,42 @@ func TestSettingExcusesOnlyWhatItCanHaveRemoved(t *testing.T) {
 		"acknowledged under Limits": {
 			rules: Rules{Former: Former{Interest: true, Until: 5}, Consumers: interest(0, 3, &filters{}).Consumers}, want: "1-7",
 		},
-		"former history":        {rules: Rules{Former: Former{PerSubject: 1, Until: 5}}, want: "2, 4-7"},
-		"former history 2":      {rules: Rules{Former: Former{PerSubject: 2, Until: 5}}, want: "2-7"},
-		"former Interest":       {rules: Rules{Former: Former{Interest: true, Until: 5}}, want: "6-7"},
-		"transform":             {rules: transform(9, true), want: "1, 3, 5, 7"},
-		"transform, fewer keys": {rules: transform(9, false), want: "1-7"},
-		"transform, no limit":   {rules: transform(0, true), want: "1-7"},
-		"no transform":          {rules: Rules{Config: config{MaxMsgsPer: 9}, Former: Former{Transform: true}}, want: "1-7"},
-		"backlog":               {rules: interest(0, 0, &filters{}), want: "1-7"},
-		"acknowledged":          {rules: interest(0, 3, &filters{}), want: "4-7"},
-		"new consumer":          {rules: interest(2, 0, &filters{}), want: "5-7"},
-		"filter":                {rules: interest(0, 0, &filters{Filter: "b"}), want: "2, 6"},
-		"filters":               {rules: interest(0, 0, &filters{Filters: []string{"c"}}), want: "4"},
-		"unknown filter":        {rules: interest(0, 0, nil)},
+		"former history":   {rules: Rules{Former: Former{PerSubject: 1, Until: 5}}, want: "2, 4-7"},
+		"former history 2": {rules: Rules{Former: Former{PerSubject: 2, Until: 5}}, want: "2-7"},
+		"former Interest":  {rules: Rules{Former: Former{Interest: true, Until: 5}}, want: "6-7"},
+		"backlog":          {rules: interest(0, 0, &filters{}), want: "1-7"},
+		"acknowledged":     {rules: interest(0, 3, &filters{}), want: "4-7"},
+		"new consumer":     {rules: interest(2, 0, &filters{}), want: "5-7"},
+		"filter":           {rules: interest(0, 0, &filters{Filter: "b"}), want: "2, 6"},
+		"filters":          {rules: interest(0, 0, &filters{Filters: []string{"c"}}), want: "4"},
+		"unknown filter":   {rules: interest(0, 0, nil)},
 	} {
 		if got := judge(tc.rules, seqset.Between(1, 7), nil).Unrecorded.String(); got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 		if want := len(tc.rules.Consumers) > 0 || tc.rules.Former.Interest; tc.rules.NeedConsumers() != want {
 			t.Errorf("%s: it needs the consumers: want %t", name, want)
+		}
+	}
+}
+
+func TestTransformUnderALimitPerSubjectLeavesMessagesUndecided(t *testing.T) {
+	for name, tc := range map[string]struct {
+		rules               Rules
+		required, undecided string
+	}{
+		"history 9":    {rules: transform(9), required: "1, 3, 5, 7", undecided: "2, 4, 6"},
+		"history 1":    {rules: transform(1), undecided: "4, 6"},
+		"no limit":     {rules: transform(0), required: "1-7"},
+		"no transform": {rules: Rules{Config: config{MaxMsgsPer: 9}}, required: "1-7"},
+	} {
+		d := judge(tc.rules, seqset.Between(1, 7), nil)
+
+		if got := d.Unrecorded.String(); got != tc.required {
+			t.Errorf("%s: required = %q, want %q", name, got, tc.required)
+		}
+		if got := d.Undecided.String(); got != tc.undecided {
+			t.Errorf("%s: undecided = %q, want %q", name, got, tc.undecided)
 		}
 	}
 }
@@ -100,9 +117,9 @@ func TestRecordedRemovalAtTheBeginningExcusesOlderMessages(t *testing.T) {
 
 // A replica that replays its Raft log under a new transform replaces messages that the others keep.
 func TestMessageReplacedUnderAnotherSubjectExcusesNoOlderOnes(t *testing.T) {
-	rollUp := transform(0, false)
+	rollUp := transform(0)
 	rollUp.Config.AllowRollup = true
-	formerHistory := transform(0, false)
+	formerHistory := transform(0)
 	formerHistory.Former.PerSubject = 9
 
 	for name, tc := range map[string]struct {
@@ -110,11 +127,11 @@ func TestMessageReplacedUnderAnotherSubjectExcusesNoOlderOnes(t *testing.T) {
 		head  uint64
 		want  string
 	}{
-		"history":             {rules: transform(9, false), head: 4, want: "1-3"},
+		"history":             {rules: transform(9), head: 4, want: "1, 3"},
 		"former history":      {rules: formerHistory, head: 4, want: "1-3"},
 		"rollup":              {rules: rollUp, head: 4, want: "1-3"},
-		"nothing replaces it": {rules: transform(0, false), head: 4},
-		"another subject too": {rules: transform(9, false), head: 5},
+		"nothing replaces it": {rules: transform(0), head: 4},
+		"another subject too": {rules: transform(9), head: 5},
 	} {
 		lost, _ := judge(tc.rules, seqset.Between(1, 3), seqset.Between(4, tc.head)).Lost(0)
 
@@ -148,8 +165,8 @@ func TestMemoryFollowsTheDifferenceAndNotTheStream(t *testing.T) {
 
 func TestJoinedBoundsExcuseWhatEitherDoes(t *testing.T) {
 	a := Former{First: 7, Until: 1, PerSubject: 5}
-	b := Former{Until: 9, PerSubject: 2, Interest: true, Transform: true}
-	want := Former{First: 7, Until: 9, PerSubject: 2, Interest: true, Transform: true}
+	b := Former{Until: 9, PerSubject: 2, Interest: true}
+	want := Former{First: 7, Until: 9, PerSubject: 2, Interest: true}
 	if a.Join(b) != want || b.Join(a) != want || a.Join(Former{}) != a {
 		t.Errorf("got %+v, %+v and %+v", a.Join(b), b.Join(a), a.Join(Former{}))
 	}

@@ -66,7 +66,7 @@ func idOf(g settled.Group) scrub.StreamID { return scrub.StreamID{Account: g.Acc
 // compareVerified follows a verification, advances the comparison after it, and reports whether both have ended.
 func (a Actor) compareVerified(
 	ctx context.Context, snap observe.Snapshot, r *Result, server string, start time.Time, state agent.State,
-) (found results, hasEnded bool) {
+) (ended *comparison, hasEnded bool) {
 	scan := verificationRequest(snap.Known().Get(server), start, 0).ID
 	c := a.Memory.comparison
 	isRunning := c != nil && c.scan == scan
@@ -78,7 +78,7 @@ func (a Actor) compareVerified(
 		return nil, false
 	}
 	if state.Report == nil {
-		return nil, true
+		return &comparison{}, true
 	}
 
 	if !isRunning {
@@ -99,7 +99,18 @@ func (a Actor) compareVerified(
 	}
 
 	c.addMissing(snap, r, a.Clock.Now())
-	return c.results, true
+	return c, true
+}
+
+// withoutExplainedGaps returns the report without the unverified streams in whose gaps no other replica has a message.
+func (c *comparison) withoutExplainedGaps(report scrub.Report) *scrub.Report {
+	open := lists.Filter(report.Streams, func(s scrub.Stream) bool {
+		_, hasResult := c.results[groupOf(s.StreamID)]
+		return !s.NeedsComparison || hasResult || !slices.Contains(c.streams, groupOf(s.StreamID))
+	})
+	report.Intact += len(report.Streams) - len(open)
+	report.Streams = open
+	return &report
 }
 
 // compareDoubted advances the comparison of the streams whose counts differ. It first drops that of a verification
@@ -198,7 +209,6 @@ func (c *comparison) assign(o scrub.Outline, g replicas.Group) {
 	}
 
 	o.Former = g.Tolerance.Former
-	o.Former.Transform = g.CountsAsMany(c.server)
 	if own := g.On(c.server); own.IsFull() {
 		o.Former.First = max(o.Former.First, own.First.Max)
 	}

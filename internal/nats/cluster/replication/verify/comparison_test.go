@@ -25,6 +25,7 @@ func TestVerificationEndsWithTheComparison(t *testing.T) {
 		found                        scrub.Surplus
 		tolerance                    replicas.Tolerance
 		isCoarse, isShort, hasFailed bool
+		lacksIndex, hasManySubjects  bool
 		want                         common.VerificationResult
 	}{
 		"nothing is missing": {want: common.Verified},
@@ -41,6 +42,12 @@ func TestVerificationEndsWithTheComparison(t *testing.T) {
 		"a failed search":                       {found: scrub.Surplus{Unknown: "no index"}, want: common.NotCompared},
 		"too many gaps":                         {isCoarse: true, want: common.NotCompared},
 		"a missing replica":                     {isShort: true, want: common.NotCompared},
+		"too many subjects":                     {hasManySubjects: true, want: common.NotCompared},
+		"no index, and nothing is missing":      {lacksIndex: true, want: common.Verified},
+		"no index, and a loss":                  {lacksIndex: true, found: lost, want: common.Unverified},
+		"no index, and a failed search": {
+			lacksIndex: true, found: scrub.Surplus{Unknown: "no index"}, want: common.Unverified,
+		},
 	} {
 		f := newFixture(t)
 		g := replicas.Group{Size: 3, Leader: "a", Tolerance: tc.tolerance}
@@ -62,14 +69,21 @@ func TestVerificationEndsWithTheComparison(t *testing.T) {
 		f.state.Report = &scrub.Report{
 			Outlines: []scrub.Outline{{StreamID: id, IsCoarse: tc.isCoarse}}, Surplus: []scrub.Surplus{tc.found},
 		}
+		if tc.lacksIndex {
+			f.state.Report.Streams = []scrub.Stream{{StreamID: id, Unverified: "no index", NeedsComparison: true}}
+		}
+		if tc.hasManySubjects {
+			f.state.Report.UncheckedSubjects = []scrub.StreamID{id}
+		}
 		f.snap.Cluster.Annotations = map[string]string{common.AnnotationVerify: "1"}
 
 		result := f.reconcile()
 
+		isLossReported := tc.want == common.Differs || (tc.lacksIndex && tc.found.Messages > 0)
 		record := verification.Of(result.Status, "b")
 		f.Expect(result.Status.Result).To(gomega.Equal(tc.want), name)
-		f.Expect(verification.HasIntactFiles(record)).To(gomega.BeTrue(), name)
-		f.Expect(len(suspectedOn(result.Damage, "b")) > 0).To(gomega.Equal(tc.want == common.Differs), name)
+		f.Expect(verification.HasIntactFiles(record)).To(gomega.Equal(tc.want != common.Unverified), name)
+		f.Expect(len(suspectedOn(result.Damage, "b")) > 0).To(gomega.Equal(isLossReported), name)
 		if tc.want != common.Verified {
 			f.Expect(record.Message).To(gomega.ContainSubstring("shop/orders"), name)
 		}

@@ -107,13 +107,17 @@ func withoutRegularRetry(status verification.Status, server string, period time.
 }
 
 // finish records the result of the running verification.
-func (a Actor) finish(snap observe.Snapshot, r *Result, state agent.State, compared results, now time.Time) {
+func (a Actor) finish(snap observe.Snapshot, r *Result, state agent.State, compared *comparison, now time.Time) {
 	server := r.Status.Current.Member
 	if state.Report != nil {
+		state.Report = compared.withoutExplainedGaps(*state.Report)
+		for _, id := range state.Report.UncheckedSubjects {
+			compared.results.add(groupOf(id), scrub.Surplus{Unknown: "it has too many subjects to check their lengths"})
+		}
 		r.Damage = damage.AddReport(snap, r.Damage, server, *state.Report, now)
 	}
 	result, message := summarize(state, damagedOn(r.Damage, server))
-	result, message = compared.amend(result, message, suspectedOn(r.Damage, server))
+	result, message = compared.results.amend(result, message, suspectedOn(r.Damage, server))
 	ended := slices.MaxFunc([]time.Time{r.Status.Current.StartedAt.Time, endOf(state, now)}, time.Time.Compare)
 	period := cmp.Or(interval(snap.Cluster), v1beta1.DefaultVerificationInterval)
 	r.Status = verification.Finish(withoutRegularRetry(r.Status, server, period), result, message, ended)
