@@ -340,6 +340,22 @@ func (l *lab) expectLostOverwritesReported(header nats.Header) {
 	l.Expect(l.scan(Request{}).Streams).To(gomega.ConsistOf(gomega.HaveField("NeedsComparison", true)))
 }
 
+func TestIdleBucketIsIntactOnceTheServerHasWrittenItsIndex(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := start(t, os.Getenv(realnats.ProgramVariable), "")
+	l.create(jetstream.StreamConfig{Name: "S", MaxMsgsPerSubject: 1, AllowRollup: true})
+	for i := range 1000 { // the server removes the blocks between the first and the last
+		l.publish("S", min(i, 10))
+	}
+
+	l.Expect(l.scan(Request{}).Streams).To(gomega.ConsistOf(gomega.HaveField("IsIntact()", false)), "without waiting")
+
+	l.store.Settle = time.Second
+	l.store.IndexInterval = 3 * time.Minute
+	l.Expect(l.scan(Request{})).To(gomega.Equal(Report{Intact: 1}))
+}
+
 func TestReportNamesAStreamWithTooManySubjects(t *testing.T) {
 	l := start(t, os.Getenv(realnats.ProgramVariable), "")
 	stream, err := l.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "S", Subjects: []string{"S.>"}})
@@ -391,6 +407,12 @@ func TestTrimmedStreamHasEveryReadableMessage(t *testing.T) {
 		counted := gomega.HaveField("State.Messages", before.Readable.Count())
 		l.Eventually(live, time.Minute).WithArguments(t.Context()).
 			Should(gomega.HaveField("Streams", gomega.ConsistOf(counted)))
+
+		// A scan needs the next index. The server writes that after two minutes, or when it stops.
+		state, err := live(t.Context())
+		l.ok(nil, err)
+		l.ok(nil, l.server.Stop())
+		l.store.Query = func(context.Context) (Server, error) { return state, nil }
 		l.Expect(l.scan(request).Streams).To(gomega.ConsistOf(gomega.And(
 			gomega.HaveField("IsIntact()", true), gomega.HaveField("Sequences.Readable", before.Readable))))
 	}
