@@ -324,7 +324,6 @@ func (l *disks) logReplicas(s *trial) {
 
 // The server counts the old values again, so the counts of all replicas stay equal.
 func TestLostOverwritesUnderATransformAreNotVerified(t *testing.T) {
-	tier.Exhaustive(t)
 	l := startDisksUnder(t, 1, "", scrubbing)
 	js, end := connect(t, l.clientURL("demo-0"))
 	defer end()

@@ -3,7 +3,6 @@
 package natsjetstream
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -31,19 +30,26 @@ func (f *fixture) awaitRecreation(o object, created v1beta1.Timestamp) {
 }
 
 func TestConsumerThatARestoreLacksReportsItsLostPosition(t *testing.T) {
-	f := start(t)
+	f := newFixture(t, 1)
+	f.serve(1, nil)
+	f.connect()
+	stop := f.run(f.user, f.intercept)
 	stream := f.createSynced("Stream", "s", "")
 	consumer := f.createSynced("Consumer", "billing", "streamRef: {name: s}")
 	f.publish("s", 5)
 	f.acknowledgeNext("s", "billing")
 	f.Eventually(f.status).WithArguments(stream).Should(gomega.HaveField("Server.Messages", int64(5)))
-	backup := filepath.Join(t.TempDir(), "backup")
-	f.natsCLI("backup", "stream", "s", backup, "--no-consumers")
+	config := f.stream("s").Config
 
 	f.Must(f.js.DeleteStream(t.Context(), "s"))
 	f.await(stream, "Ready=False/DataLossSuspected")
 	f.await(consumer, "Ready=False")
-	f.natsCLI("backup", "restore", "stream", backup)
+
+	t.Log("The stream returns with its marker and messages, but without the consumer.")
+	stop()
+	f.ok(f.js.CreateStream(t.Context(), config))
+	f.publish("s", 5)
+	f.run(f.user, f.intercept)
 	f.edit(stream, "description: restored", synced)
 
 	f.Eventually(f.events).Should(gomega.ContainElement("billing Recreated"))
