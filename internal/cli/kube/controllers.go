@@ -109,7 +109,7 @@ func (s *Session) NATSReconciler(
 	pool := &sysapi.Pool{
 		Clock: clock.RealClock{},
 		Dial: func(ctx context.Context, options sysapi.Options) (*sysapi.Client, error) {
-			options.Dialer = dialer
+			options.Dialer = dialer.forNATS()
 			return sysapi.Dial(ctx, options)
 		},
 	}
@@ -122,6 +122,8 @@ func (s *Session) NATSReconciler(
 		System:  observe.Pooled(pool),
 		Monitor: monitorapi.Client{HTTP: &http.Client{Transport: dialer.Transport()}},
 		OwnerID: s.OwnerID(ctx, natscontroller.Owner, cluster.GetNamespace()),
+
+		ScrubTransport: dialer.Transport(),
 	}
 	return reconciler, dialer.Prepare(ctx, natscluster.LabelCluster, cluster.GetName())
 }
@@ -158,6 +160,6 @@ func (s *Session) NATSConnections(secrets client.Reader) *connect.Pool {
 	return &connect.Pool{
 		Preset:  jetstreamcontroller.Owner,
 		Secrets: secrets,
-		Dialer:  func(namespace string) nats.CustomDialer { return s.Dialer(namespace) },
+		Dialer:  func(namespace string) nats.CustomDialer { return s.Dialer(namespace).forNATS() },
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -34,7 +35,21 @@ func (s *Session) Dialer(namespace string) *Dialer {
 }
 
 // Transport returns an HTTP transport that uses the dialer.
-func (d *Dialer) Transport() http.RoundTripper { return &http.Transport{DialContext: d.DialContext} }
+func (d *Dialer) Transport() http.RoundTripper {
+	transport := &http.Transport{DialContext: d.DialContext}
+	if guard := d.session.guard; guard != nil {
+		return readOnlyTransport{next: transport, guard: guard}
+	}
+	return transport
+}
+
+// forNATS returns the dialer for package safeconn.
+func (d *Dialer) forNATS() nats.CustomDialer {
+	if guard := d.session.guard; guard != nil {
+		return readOnlyDialer{Dialer: d, guard: guard}
+	}
+	return d
+}
 
 // Prepare connects to the running Pods with the label, so that this does not count against the controllers' short
 // timeouts. It fails if there are such Pods and none can be reached. Call it before dialing.

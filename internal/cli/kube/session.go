@@ -96,7 +96,8 @@ type Session struct {
 	// FallbackOwnerID is the owner ID to assume if the operators' Deployments cannot be read.
 	FallbackOwnerID owner.ID
 
-	tunnels sync.Map // Pod UID to *tunnel
+	tunnels *sync.Map // Pod UID to *tunnel
+	guard   *guard    // nil unless the session is read-only
 }
 
 // New returns a session. The caller must close it.
@@ -109,7 +110,7 @@ func New(config *rest.Config, namespace string) (*Session, error) {
 		return nil, err
 	}
 	clientset, err := kubernetes.NewForConfig(config)
-	return &Session{Client: c, Config: config, Clientset: clientset, Namespace: namespace}, err
+	return &Session{Client: c, Config: config, Clientset: clientset, Namespace: namespace, tunnels: &sync.Map{}}, err
 }
 
 // A DryRun is a client that cannot change anything. It also remembers denied reads, which the controllers would report
@@ -119,7 +120,7 @@ type DryRun struct {
 	denied, skipped atomic.Pointer[error]
 }
 
-// DryRun returns a new DryRun client.
+// DryRun returns a new DryRun client that turns each write into a dry run.
 func (s *Session) DryRun() *DryRun { return &DryRun{Client: client.NewDryRunClient(s.Client)} }
 
 // Get implements client.Reader.

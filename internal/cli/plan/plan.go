@@ -80,6 +80,7 @@ type Planner struct {
 
 // Plan returns the predictions for manifests that are applied together. They can refer to each other, in any order.
 func (p Planner) Plan(ctx context.Context, manifests []*unstructured.Unstructured) ([]Object, error) {
+	p.Session = p.Session.ReadOnly()
 	p.input = manifests
 	p.listed = map[string][]garagev1beta1.GarageBucket{}
 	p.commit = newCommit(p.Session.Client)

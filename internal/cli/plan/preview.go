@@ -63,8 +63,8 @@ func toTyped(object *unstructured.Unstructured) (client.Object, error) {
 
 // Preview runs the decisions of the object's controller. It returns no steps for kinds that have no preview.
 func (p Planner) Preview(ctx context.Context, object client.Object) (steps preview.Steps, err error) {
-	c := p.Session.DryRun()
-	c.Client = overlay{Client: c.Client, commit: p.commit, self: object}
+	p.Session = p.Session.ReadOnly()
+	c := &kube.DryRun{Client: overlay{Client: p.Session, commit: p.commit, self: object}}
 	switch object := object.(type) {
 	case *natscluster.NatsCluster:
 		steps, err = p.previewNATS(ctx, c, object)
@@ -109,7 +109,7 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 	if skipped := c.Skipped(); skipped != nil {
 		p.Warn("the operator makes a check that this prediction leaves out: " + skipped.Error())
 	}
-	return withDistinctTargets(steps), cmp.Or(c.Denied(), err)
+	return withDistinctTargets(steps), cmp.Or(p.Session.Refused(), c.Denied(), err)
 }
 
 // PreviewLive returns the steps for the stored version of the object, or none if they cannot be predicted.
@@ -287,6 +287,7 @@ func (p Planner) previewGarage(
 		return nil, err
 	}
 
+	c.Client = client.NewDryRunClient(c.Client) // this operator has no DryRun flag, and previews by making its writes
 	r, err := p.Session.GarageReconciler(ctx, c, cluster)
 	if err != nil {
 		return nil, err

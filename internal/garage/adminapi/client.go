@@ -234,7 +234,17 @@ func (c *Client) exchange(ctx context.Context, lease *memlimit.Lease, op call, b
 	return reply, nil
 }
 
+// isReadKey is the context key with which a request tells its transport that it changes nothing.
+type isReadKey struct{}
+
+// IsRead reports whether the request is a call of a Client that changes nothing, whatever its method.
+func IsRead(request *http.Request) bool {
+	isRead, _ := request.Context().Value(isReadKey{}).(bool)
+	return isRead
+}
+
 func (c *Client) request(ctx context.Context, op call, body any) (*http.Request, error) {
+	ctx = context.WithValue(ctx, isReadKey{}, !op.mutates)
 	address := c.base + "/v2/" + op.endpoint
 	if op.node {
 		address += "?node=" + cmp.Or(string(c.target), "self")

@@ -31,7 +31,7 @@ const (
 var webSocketPorts = map[string]string{"ws": "80", "wss": "443"}
 
 // Connect is like nats.Connect, but the connection never reconnects, ends with ctx and is charged to its namespace.
-// A custom dialer opens the TCP connection, and resolves host names.
+// A custom dialer opens the TCP connection, and resolves host names. It can also be a Guard.
 func Connect(ctx context.Context, servers []string, options ...nats.Option) (connection *nats.Conn, err error) {
 	settings := nats.GetDefaultOptions()
 	for _, option := range options {
@@ -118,6 +118,7 @@ func (d dialer) dial(ctx context.Context, address string) (net.Conn, error) {
 	context.AfterFunc(leased, func() { _ = socket.Close() })
 	_ = socket.SetDeadline(time.Now().Add(d.settings.Timeout)) // the library resets it
 	c := &conn{Conn: socket, from: bufio.NewReaderSize(socket, maxLine), lease: lease, credit: idleCredit}
+	c.guard, _ = d.settings.CustomDialer.(Guard)
 	err = lease.Add(connectionBytes)
 	if err == nil {
 		err = d.handshake(c)

@@ -54,6 +54,8 @@ type conn struct {
 	net.Conn
 	from  *bufio.Reader
 	lease *memlimit.Lease
+	// guard is nil if the connection may publish anything.
+	guard Guard
 	// checked is what the library has not read yet of the current operation.
 	checked net.Buffers
 
@@ -76,6 +78,13 @@ func (c *conn) Read(p []byte) (int, error) {
 
 // Write sends data, and allows the server to answer it.
 func (c *conn) Write(p []byte) (int, error) {
+	if c.guard != nil {
+		if err := checkPublished(c.guard, p); err != nil {
+			_ = c.Conn.Close() // the library reports no failed write to the request, which would wait for its timeout
+			return 0, err
+		}
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if requests := bytes.Count(p, []byte("PUB ")); requests > 0 {

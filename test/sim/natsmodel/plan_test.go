@@ -13,7 +13,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -142,9 +141,8 @@ func (h *planning) expectPredicted(cluster *v1beta1.NatsCluster, edit string) sp
 	revision := h.Model.API.Revision()
 	var steps preview.Steps
 	h.Complete(h.t.Context(), "plan-", func(ctx context.Context, instance *fault.Instance) {
-		planner := h.newReconciler(instance)
-		planner.Client = client.NewDryRunClient(planner.Client)
-		steps = planner.Preview(ctx, cluster)
+		// The clients can write, so that a step without a check of DryRun is found below.
+		steps = h.newReconciler(instance).Preview(ctx, cluster)
 	})
 
 	if h.Model.API.Revision() != revision {

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 )
 
-// Preview returns what reconciling the cluster would do. r.Client must be a dry-run client.
+// Preview returns what reconciling the cluster would do. The clients of r must refuse any write.
 func (r *Reconciler) Preview(ctx context.Context, cluster *v1beta1.NatsCluster) preview.Steps {
 	state := newReconciliation(r, cluster.DeepCopy())
 	state.env.DryRun = true

@@ -14,7 +14,7 @@ import (
 
 // Run applies the changes that need no restart. It continues after an error on one server.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output) (Plan, outcome.Outcome) {
-	if err := resume(ctx, env, snap, rendered); err != nil {
+	if err := resume(ctx, env.Rehearsing(), snap, rendered); err != nil {
 		return Plan{}, step.Fail(snap.Cluster, err)
 	}
 

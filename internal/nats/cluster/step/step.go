@@ -39,8 +39,20 @@ type Env struct {
 	Clock   clock.PassiveClock
 	// Recreations limits how often a step deletes an object for one spec.
 	Recreations *recreate.Ledger
-	// DryRun makes each step return its decision without acting on it.
+	// DryRun makes each step return its decision without acting on it. The clients then refuse any write.
 	DryRun bool
+}
+
+// Rehearsing returns the Env for a step whose preview needs the API server's answer to its writes. With DryRun, those
+// become server-side dry runs.
+func (e Env) Rehearsing() Env {
+	if e.DryRun {
+		e.Client = client.NewDryRunClient(e.Client)
+		applier := *e.Applier
+		applier.Client = e.Client
+		e.Applier = &applier
+	}
+	return e
 }
 
 // Fail ends the reconcile unless err is nil. The status reports the error unless it is transient.

@@ -74,10 +74,11 @@ func SmallestUndersized(cluster *v1beta1.NatsCluster, servers observe.Servers) i
 // does not interrupt a server.
 //
 // The API server checks the StorageClass and quotas, so the controller needs no cluster-wide permission. A refusal is
-// part of the result, not an error. A dry run relies on a dry-run client.
+// part of the result, not an error.
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output,
 ) (Expansion, outcome.Outcome) {
+	env = env.Rehearsing()
 	if err := syncMetadata(ctx, env, snap); err != nil {
 		return Expansion{}, step.Fail(snap.Cluster, err)
 	}
