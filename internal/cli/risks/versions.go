@@ -29,7 +29,8 @@ var (
 		name:   "nats-server",
 		tested: version.MajorMinor(2, 15),
 		beyond: "Settings and certificates that were reloaded need a restart. Scans report a damaged replica only as " +
-			"Unverified, so repairs and removals cannot rely on them.",
+			"Unverified, so repairs and removals cannot rely on them. A stream that a power cut leaves without a leader " +
+			"needs a repair by hand.",
 		defects: []defect{
 			{
 				fixedIn: version.MustParseGeneric("2.15.3"),

@@ -17,9 +17,6 @@ import (
 )
 
 const (
-	// knownVersions is the prefix of the nats-server versions whose format was tested. Valid checksums prove as much in
-	// any other version, but a finding may be a change of the format.
-	knownVersions = "2.15."
 	// batchTime is how long streams are read before the server is queried again. A query lists all its streams.
 	batchTime = 15 * time.Second
 	// maxReportedRanges limits the sequences in a report to a few megabytes.
@@ -314,7 +311,8 @@ func (s *scan) add(result Stream, outline *Outline) {
 	if outline != nil && result.Damage == "" {
 		s.report.Outlines = append(s.report.Outlines, *outline)
 	}
-	if result.Damage != "" && !strings.HasPrefix(s.server.Version, knownVersions) {
+	// Valid checksums prove as much in any version, but a finding may be a change of the format.
+	if result.Damage != "" && !KnowsFormat(s.server.Version) {
 		why := "the format of nats-server " + s.server.Version + " is unknown"
 		result = Stream{StreamID: result.StreamID, Unverified: why}
 	}

@@ -1,4 +1,5 @@
-// Package scrub checks the message blocks of a running nats-server, and only reads them.
+// Package scrub checks the message blocks of a running nats-server, which it only reads. For a stopped server, Trim and
+// Advance also compute new blocks, which package storecheck writes.
 //
 // Three checks complement each other. Each record has a checksum. The stream's index file counts the messages of each
 // subject, which covers the subject length that the checksum omits. The server's message count shows missing and
@@ -9,11 +10,16 @@
 package scrub
 
 import (
+	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
 )
+
+// KnowsFormat reports whether the format of this nats-server version was tested. Only then does a finding count as
+// damage, and only then may a block be written.
+func KnowsFormat(version string) bool { return strings.HasPrefix(version, "2.15.") }
 
 // A StreamID identifies a stream on one server.
 type StreamID struct {

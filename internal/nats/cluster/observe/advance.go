@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 )
@@ -19,6 +20,10 @@ func (s Server) Advances() (requests []storecheck.Advance) {
 
 // Advanceable returns the deadlocked streams that the server's next Pod is asked to advance.
 func (s Snapshot) Advanceable(server Server) []settled.Group {
+	if s.UntestedFormat(server.Name) != "" {
+		return nil
+	}
+
 	requests := server.Advances()
 	return lists.Filter(s.Settled.Deadlocked(server.Name), func(id settled.Group) bool {
 		g := s.Settled.Replicas[id]
@@ -26,4 +31,15 @@ func (s Snapshot) Advanceable(server Server) []settled.Group {
 			return a.RaftGroup == g.RaftGroup && a.Last == g.On(server.Name).Last.Max
 		})
 	})
+}
+
+// UntestedFormat returns the version that the server runs, or that the spec gives it next, if the format of its files
+// was not tested. Otherwise it returns "", and the init container may write message blocks.
+func (s Snapshot) UntestedFormat(server string) string {
+	for _, version := range []string{s.Settled.Servers[server].Version, s.Cluster.Spec.Version} {
+		if version != "" && !scrub.KnowsFormat(version) {
+			return version
+		}
+	}
+	return ""
 }

@@ -34,6 +34,9 @@ func checkElectable(r Report) (w wait.Wait) {
 		}
 		if streams := r.Settled.Deadlocked(server.Name); len(streams) > 0 {
 			w = closed(streams[0], server.Name)
+			if version := r.snapshot().UntestedFormat(server.Name); version != "" {
+				w.Cause += ". The operator cannot end that, because it writes no files of the untested nats-server " + version
+			}
 		}
 	}
 	return w

@@ -126,6 +126,10 @@ func (v view) checkSupported() wait.Wait {
 		return gateSupported.Closedf("the init container of %s is too old to trim a replica", server.Name).
 			With(wait.Do("Choose another replica or restore the stream. The container is updated with the next spec.version"))
 	}
+	if version := v.UntestedFormat(server.Name); v.step.Action == storecheck.Trim && version != "" {
+		return gateSupported.Closedf("the files of nats-server %s are untested, so %s cannot be trimmed", version,
+			server.Name).With(wait.Do("Choose another replica or restore the stream"))
+	}
 	return wait.Wait{}
 }
 

@@ -23,7 +23,8 @@ const maxAdvances = 1000
 // server has started. A peer that is advanced first replays its log, and its counters then no longer prove the Limit.
 func decideAdvances(snap observe.Snapshot, server observe.Server) []storecheck.Advance {
 	deadlocked := snap.Settled.Deadlocked(server.Name)
-	if len(deadlocked) == 0 && serves(server) {
+	isHealthy := len(deadlocked) == 0 && serves(server)
+	if isHealthy || snap.UntestedFormat(server.Name) != "" {
 		return nil
 	}
 

@@ -9,7 +9,7 @@
 //   - A server whose container restarts on another disk than the one that its Pod has checked does not start.
 //     If the Pod is not bound to its disk, the server runs, but that disk has no ID.
 //   - After a power cut, the replicas of a stream can all wait for messages that have been removed. The server's
-//     ConfigMap then asks the init container to advance its replica past them.
+//     ConfigMap then asks the init container to advance its replica past them, if we have tested its version.
 //
 // The sidecar reports when the disk has room again.
 //
