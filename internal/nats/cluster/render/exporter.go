@@ -40,14 +40,19 @@ func exporterOf(spec v1beta1.Exporter, defaults ExporterDefaults) (exporter, err
 			"is required: the installation has no default exporter image; set this field, or set exporter.enabled to false")
 	}
 
+	// Clients decide the number of consumers, and it grows on all servers alike. With a limit, all exporters would run
+	// out of memory together, which makes their Pods unready and empties the client Service.
+	consumers := ptr.Deref(spec.ConsumerMetrics, false)
+	resources := corev1.ResourceRequirements{Requests: podspec.Resources("10m", "32Mi")}
+	if !consumers {
+		resources.Limits = podspec.Resources("500m", "256Mi")
+	}
+
 	return exporter{
 		enabled:   true,
-		consumers: ptr.Deref(spec.ConsumerMetrics, false),
+		consumers: consumers,
 		image:     imageRef(image.Repository, image.Tag, image.Digest),
-		resources: ptr.Deref(spec.Resources, corev1.ResourceRequirements{
-			Requests: podspec.Resources("10m", "32Mi"),
-			Limits:   podspec.Resources("500m", "256Mi"),
-		}),
+		resources: ptr.Deref(spec.Resources, resources),
 	}, nil
 }
 
