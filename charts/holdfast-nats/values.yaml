@@ -65,6 +65,9 @@ cluster:
     # Optional digest (sha256:...) that pins the image.
     digest: ""
     pullPolicy: IfNotPresent
+  # Open no NATS listener to every peer, as if another NetworkPolicy selected the servers. Set this if your default-deny
+  # is a policy that the controller cannot see, such as one of Calico or Cilium.
+  assumeDefaultDeny: false
   # Accept gateways without TLS. Any host that reaches such a gateway can join the supercluster.
   allowGatewayWithoutTLS: false
   # Run this image as an init container of clustered servers, so that none starts on a volume whose streams it would

@@ -27,6 +27,7 @@ import (
 	kitmetrics "github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/isolation"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
@@ -83,6 +84,8 @@ func runController(ctx context.Context, args []string) error {
 	flags.StringVar(&reconciler.ScrubImage, "scrub-image", "",
 		"this program's image, which verifies a server's files in a sidecar (default: no sidecar)")
 	flags.Func("service-mesh", "istio or linkerd, if the servers run in that mesh (default: none)", reconciler.Mesh.Set)
+	flags.BoolVar(&reconciler.AssumeDefaultDeny, isolation.Flag, false,
+		"open no listener to every peer, as if another NetworkPolicy selected the servers")
 	flags.BoolVar(&reconciler.AllowGatewayWithoutTLS, "allow-gateway-without-tls", false,
 		"accept gateways without TLS, which have no authentication")
 	flags.BoolVar(&reconciler.AutomaticRecovery, "automatic-recovery", false,

@@ -192,7 +192,8 @@ spec:
               clientsFrom:
                 description: |-
                   clientsFrom lists the peers that the NetworkPolicy allows to reach the client port, in addition to the controller's
-                  namespace. It is also the default for the WebSocket and MQTT ports. If it is empty, every peer is allowed. Mutable.
+                  namespace and the backup Jobs of the cluster's namespace. It is also the default for the WebSocket and MQTT ports.
+                  If it is empty, every peer is allowed, unless another NetworkPolicy selects the servers. Mutable.
                 items:
                   description: |-
                     NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
@@ -335,8 +336,8 @@ spec:
                   consumerMetrics:
                     description: |-
                       consumerMetrics adds series for each JetStream consumer, such as jetstream_consumer_num_pending. Defaults to
-                      false, because thousands of consumers need more than the default resources. The MonitoringReady condition warns
-                      of that. Changing it restarts the servers one at a time.
+                      false, because thousands of consumers make a scrape expensive. It removes the exporter's default limits.
+                      Changing it restarts the servers one at a time.
                     type: boolean
                   enabled:
                     description: |-
@@ -521,7 +522,7 @@ spec:
                   resources:
                     description: |-
                       resources replaces the exporter's default requests (10m CPU, 32Mi memory) and limits (500m CPU, 256Mi memory).
-                      Changing it restarts the servers one at a time.
+                      With consumerMetrics, there are no default limits. Changing it restarts the servers one at a time.
                     properties:
                       claims:
                         description: |-
@@ -634,7 +635,8 @@ spec:
                   from:
                     description: |-
                       from lists the peers that the NetworkPolicy allows to reach the port. If it is empty, the WebSocket and MQTT ports
-                      use spec.clientsFrom, and the other ports allow every peer. Changing it restarts no server.
+                      use spec.clientsFrom, and the other ports allow every peer, unless another NetworkPolicy selects the servers.
+                      Changing it restarts no server.
                     items:
                       description: |-
                         NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
@@ -1440,7 +1442,8 @@ spec:
                   from:
                     description: |-
                       from lists the peers that the NetworkPolicy allows to reach the port. If it is empty, the WebSocket and MQTT ports
-                      use spec.clientsFrom, and the other ports allow every peer. Changing it restarts no server.
+                      use spec.clientsFrom, and the other ports allow every peer, unless another NetworkPolicy selects the servers.
+                      Changing it restarts no server.
                     items:
                       description: |-
                         NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
@@ -1905,7 +1908,8 @@ spec:
                   from:
                     description: |-
                       from lists the peers that the NetworkPolicy allows to reach the port. If it is empty, the WebSocket and MQTT ports
-                      use spec.clientsFrom, and the other ports allow every peer. Changing it restarts no server.
+                      use spec.clientsFrom, and the other ports allow every peer, unless another NetworkPolicy selects the servers.
+                      Changing it restarts no server.
                     items:
                       description: |-
                         NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
@@ -2491,7 +2495,7 @@ spec:
               servicePorts:
                 description: |-
                   servicePorts adds further ports to the client Service, for clients that use one host name for all of them. The
-                  monitoring port has no authentication. Mutable.
+                  monitoring port has no authentication, so it is added only to a Service of type ClusterIP. Mutable.
                 items:
                   description: ServicePort names a port that the client Service can
                     have besides the client port.
@@ -3447,7 +3451,8 @@ spec:
                   from:
                     description: |-
                       from lists the peers that the NetworkPolicy allows to reach the port. If it is empty, the WebSocket and MQTT ports
-                      use spec.clientsFrom, and the other ports allow every peer. Changing it restarts no server.
+                      use spec.clientsFrom, and the other ports allow every peer, unless another NetworkPolicy selects the servers.
+                      Changing it restarts no server.
                     items:
                       description: |-
                         NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of

@@ -8,6 +8,7 @@ import (
 	"go/types"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -133,6 +134,7 @@ var natsSteps = map[string]coverage{
 	"renderSpec":         rendered,
 
 	"revokeLeafRemotes":  {exempt: "it follows the withdrawal of a NatsReferenceGrant, and no edit of the NatsCluster"},
+	"followIsolation":    {exempt: "it stops no server, and plan itself names the listeners that stay closed"},
 	"cancelDeletion":     {exempt: "it keeps the servers of a deleted cluster running"},
 	"moveLeaders":        {exempt: "it follows damage, and stops no server"},
 	"verifyFiles":        {exempt: "it only reads the files of running servers"},
@@ -161,6 +163,29 @@ func TestPlanAccountsForEveryNATSStep(t *testing.T) {
 
 	for _, problem := range unaccounted(steps, usedByPreview(t, "internal/nats/cluster/status"), natsSteps) {
 		t.Error(problem)
+	}
+}
+
+// A drain that ends a replacement or a retirement cannot be previewed as a whole, so plan lists its gates by hand.
+func TestPlanKnowsEveryGateThatRefusesADrain(t *testing.T) {
+	const drain = "internal/garage/cluster/operation/drain"
+	refusal := regexp.MustCompile(`(Gate\w+) += wait\.Gate\{\s*Name: "\w+", Reason: `) // it has no patience
+	preview := read(t, "internal/garage/cluster/controller/preview.go")
+
+	var gates [][]string
+	for _, name := range files(t) {
+		if path.Dir(name) == drain {
+			gates = append(gates, refusal.FindAllStringSubmatch(read(t, name), -1)...)
+		}
+	}
+
+	if len(gates) == 0 {
+		t.Fatalf("found no gates in %s", drain)
+	}
+	for _, gate := range gates {
+		if !strings.Contains(preview, "drain."+gate[1]) {
+			t.Errorf("add drain.%s to lastingGates or roomGates in controller/preview.go", gate[1])
+		}
 	}
 }
 

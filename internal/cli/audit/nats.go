@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/isolation"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -95,7 +96,7 @@ var natsChecks = []check[natsCluster]{
 		name:    "network",
 		find:    natsCluster.network,
 		verdict: Failed,
-		fix:     "Set spec.clientsFrom and from on each listener, and keep the policy on.",
+		fix:     "Set spec.clientsFrom and from on each listener, keep the policy on, and require logins.",
 	},
 }
 
@@ -295,5 +296,11 @@ func (c natsCluster) encryption(context.Context) (string, error) {
 }
 
 func (c natsCluster) network(ctx context.Context) (string, error) {
-	return c.openPorts(ctx, "client", "monitor", "leafnodes", "websocket", "mqtt")
+	open, err := c.openPorts(ctx, "client", "monitor", "leafnodes", "websocket", "mqtt")
+	if open != "" || err != nil {
+		return open, err
+	}
+
+	anonymous, err := c.authentication(ctx)
+	return when(anonymous != "", isolation.NoTenantSeparation), err
 }

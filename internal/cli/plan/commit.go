@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -24,8 +25,8 @@ import (
 // A commit has the objects that are applied together, so that their references to each other can be resolved.
 type commit struct {
 	live client.Client
-	// objects has the accepted objects of Holdfast's kinds as the API server would store them, and the Secrets and
-	// ConfigMaps.
+	// objects has the accepted objects of Holdfast's kinds as the API server would store them, and the Secrets,
+	// ConfigMaps and NetworkPolicies.
 	objects map[objectID]client.Object
 	// taken has the names of the objects that are planned so far.
 	taken claims
@@ -44,7 +45,7 @@ func (c commit) add(object client.Object) {
 	c.objects[objectID{kind: reflect.TypeOf(object), ObjectKey: client.ObjectKeyFromObject(object)}] = object
 }
 
-// addIfReferable adds a manifest that is a Secret or a ConfigMap. namespace is the default.
+// addIfReferable adds a manifest that is a Secret, a ConfigMap or a NetworkPolicy. namespace is the default.
 func (c commit) addIfReferable(manifest *unstructured.Unstructured, namespace string) {
 	typed, err := toTyped(manifest)
 	if err != nil {
@@ -53,7 +54,7 @@ func (c commit) addIfReferable(manifest *unstructured.Unstructured, namespace st
 
 	typed.SetNamespace(cmp.Or(typed.GetNamespace(), namespace))
 	switch typed := typed.(type) {
-	case *corev1.ConfigMap:
+	case *corev1.ConfigMap, *networkingv1.NetworkPolicy:
 		c.add(typed)
 	case *corev1.Secret:
 		if typed.Data == nil {
@@ -207,15 +208,19 @@ func (o overlay) Get(ctx context.Context, key client.ObjectKey, into client.Obje
 // List implements client.Reader.
 func (o overlay) List(ctx context.Context, into client.ObjectList, options ...client.ListOption) error {
 	err := o.Client.List(ctx, into, options...)
+	filter := (&client.ListOptions{}).ApplyOptions(options)
+	if policies, isPolicies := into.(*networkingv1.NetworkPolicyList); isPolicies && filter.LabelSelector == nil {
+		o.commit.addPolicies(policies, filter.Namespace)
+	}
+
 	grants, isGrants := into.(*natsv1beta1.NatsReferenceGrantList)
 	if err != nil || !isGrants {
 		return err
 	}
 
-	namespace := (&client.ListOptions{}).ApplyOptions(options).Namespace
 	for _, object := range o.commit.objects {
 		planned, isGrant := object.(*natsv1beta1.NatsReferenceGrant)
-		if !isGrant || planned.Namespace != namespace {
+		if !isGrant || planned.Namespace != filter.Namespace {
 			continue
 		}
 

@@ -56,6 +56,7 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 	c.noteLostReplicas(cluster.Status.Removals)
 	c.setDamage(cluster)
 	c.notePending(cluster.Status.ObservedGeneration)
+	c.Network = condition(conditions, v1beta1.ConditionAccessRestricted).Message
 	c.warnIf(conditions, metav1.ConditionTrue, v1beta1.ConditionStoragePressure, v1beta1.ConditionReplicasColocated,
 		v1beta1.ConditionSettingsIgnored)
 	c.warnIf(conditions, metav1.ConditionFalse,

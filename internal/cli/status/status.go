@@ -73,6 +73,8 @@ type Cluster struct {
 	Waits      common.Waits `json:"waits,omitempty"`
 	Operations []Operation  `json:"operations,omitempty"`
 	Warnings   []string     `json:"warnings,omitempty"`
+	// Network tells what the NetworkPolicy of a NatsCluster means for its clients. It is no warning.
+	Network string `json:"network,omitempty"`
 	// Progress describes the data that has yet to move.
 	Progress string `json:"progress,omitempty"`
 	// Verification is nil if the cluster stores no data that its operator verifies.

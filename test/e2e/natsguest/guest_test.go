@@ -26,6 +26,7 @@ import (
 
 // TestCgroupV2AndEnforcedNetworkPolicies checks that a Pod gets its limits on cgroup v2. With NetworkPolicies
 // enforced, a NatsCluster then settles, and each port is reachable from exactly the documented namespaces.
+// The cluster's policy does not open what a default-deny policy closes.
 func TestCgroupV2AndEnforcedNetworkPolicies(t *testing.T) {
 	tier.FullOnly(t)
 	if !guest.Inside() {
@@ -62,8 +63,25 @@ func TestCgroupV2AndEnforcedNetworkPolicies(t *testing.T) {
 	f.expectOpen("monitoring", "client", "controller health", "controller metrics", "exporter")
 	f.expectOpen("holdfast", "client", "controller health", "exporter", "monitor")
 
+	f.kubectl("apply -n messaging -f testdata/default-deny.yaml")
+	f.expectOpen("monitoring", "controller health", "controller metrics", "exporter")
+	f.expectOpen("messaging", "controller health")
+	f.expectOpen("holdfast", "client", "controller health", "exporter", "monitor")
+
+	// A restart needs new connections between the servers, and from the controller.
+	f.restartServer("demo-2")
+
+	f.patchSpec(`{"clientsFrom":[{"namespaceSelector":{"matchLabels":{"kubernetes.io/metadata.name":"monitoring"}}}]}`)
+	f.expectOpen("monitoring", "client", "controller health", "controller metrics", "exporter")
+	f.expectOpen("messaging", "controller health")
+
+	f.patchSpec(`{"clientsFrom":null}`)
+	f.expectOpen("monitoring", "controller health", "controller metrics", "exporter")
+	f.kubectl("delete -n messaging -f testdata/default-deny.yaml")
+	f.expectOpen("monitoring", "client", "controller health", "controller metrics", "exporter")
+
 	// Every port of the server opens without the policy, so it was the policy that blocked them.
-	f.kubectl(`patch -n messaging natscluster/demo --type=merge -p {"spec":{"monitor":{"networkPolicy":false}}}`)
+	f.patchSpec(`{"monitor":{"networkPolicy":false}}`)
 	f.kubectl("wait -n messaging --for=delete networkpolicy/demo --timeout=5m")
 	f.expectOpen("messaging", "client", "controller health", "exporter", "monitor", "route")
 }
@@ -128,6 +146,30 @@ func (f *fixture) installChart() {
 	must.Succeed(f.T, os.WriteFile(chartFile, bytes.ReplaceAll(chart, []byte("192.0.2.10"), []byte(apiServer)), 0o600))
 	f.kubectl("create --validate=false -f " + chartFile)
 	f.kubectl("wait -n holdfast deployments --all --for=condition=Available --timeout=10m")
+}
+
+// patchSpec merges JSON without spaces into the spec of the NatsCluster.
+func (f *fixture) patchSpec(spec string) {
+	f.Helper()
+	f.kubectl(`patch -n messaging natscluster/demo --type=merge -p {"spec":` + spec + "}")
+}
+
+// restartServer has the controller restart a server, and waits until the cluster has settled again.
+func (f *fixture) restartServer(name string) {
+	f.Helper()
+	podUID := "get pod -n messaging " + name + "-0 --ignore-not-found -o jsonpath={.metadata.uid}"
+	before := f.kubectl(podUID)
+
+	f.kubectl("rollout restart -n messaging statefulset/" + name)
+	what := "a new Pod of " + name
+	must.Succeed(f.T, framework.Until(f.Context(), 10*time.Minute, what, func(context.Context) (bool, string) {
+		uid := f.kubectl(podUID)
+		return uid != "" && uid != before, uid
+	}))
+
+	f.kubectl("wait -n messaging pod/" + name + "-0 --for=condition=Ready --timeout=10m")
+	f.kubectl("wait -n messaging natscluster/demo --for=condition=Progressing=False --timeout=10m")
+	f.kubectl("wait -n messaging natscluster/demo --for=condition=Settled --timeout=10m")
 }
 
 // expectOpen waits until a Pod in the namespace reaches exactly the named ports, which must be sorted.

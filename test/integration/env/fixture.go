@@ -80,7 +80,7 @@ func (f *Fixture) Key(name string) client.ObjectKey {
 // otherVersions has the API versions of the kinds that tests name, apart from Holdfast's own.
 var otherVersions = map[string]string{
 	"Secret": "v1", "Event": "v1", "Pod": "v1", "Service": "v1", "ConfigMap": "v1", "StatefulSet": "apps/v1",
-	"PersistentVolumeClaim": "v1", "Ingress": "networking.k8s.io/v1",
+	"PersistentVolumeClaim": "v1", "Ingress": "networking.k8s.io/v1", "NetworkPolicy": "networking.k8s.io/v1",
 	"ServiceMonitor": "monitoring.coreos.com/v1", "HTTPRoute": "gateway.networking.k8s.io/v1",
 }
 

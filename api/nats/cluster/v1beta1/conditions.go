@@ -31,6 +31,9 @@ const (
 	ConditionCARotation = "CARotation"
 	// ConditionSettingsIgnored names the settings that have no effect. It is absent if there are none.
 	ConditionSettingsIgnored = "SettingsIgnored"
+	// ConditionAccessRestricted describes what the NetworkPolicy means for clients. It is information, and no problem.
+	// It is absent if neither of its reasons applies.
+	ConditionAccessRestricted = "AccessRestricted"
 	// ConditionSuspended is True while spec.maintenance.suspended is. It is absent otherwise.
 	ConditionSuspended = "Suspended"
 	// ConditionDeleting explains why deletion of the NatsCluster is blocked. It is absent otherwise.
@@ -234,6 +237,15 @@ const (
 
 // ReasonNoEffect is the reason of the SettingsIgnored condition.
 const ReasonNoEffect = "NoEffect"
+
+// Reasons for the AccessRestricted condition, which is always True.
+const (
+	// ReasonOtherNetworkPolicy means that a listener without peers in the spec is not opened, because another policy
+	// isolates the servers.
+	ReasonOtherNetworkPolicy = "OtherNetworkPolicy"
+	// ReasonNoLogins means that only the network restricts the clients, which does not separate tenants.
+	ReasonNoLogins = "NoLogins"
+)
 
 // ReasonSharedNode is the reason of the ReplicasColocated condition.
 const ReasonSharedNode = "SharedNode"

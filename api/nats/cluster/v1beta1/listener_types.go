@@ -19,7 +19,8 @@ type Listener struct {
 	// +optional
 	Service *ServiceTemplate `json:"service,omitempty"`
 	// from lists the peers that the NetworkPolicy allows to reach the port. If it is empty, the WebSocket and MQTT ports
-	// use spec.clientsFrom, and the other ports allow every peer. Changing it restarts no server.
+	// use spec.clientsFrom, and the other ports allow every peer, unless another NetworkPolicy selects the servers.
+	// Changing it restarts no server.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64

@@ -176,14 +176,15 @@ type NatsClusterSpec struct {
 	Service *ServiceTemplate `json:"service,omitempty"`
 
 	// servicePorts adds further ports to the client Service, for clients that use one host name for all of them. The
-	// monitoring port has no authentication. Mutable.
+	// monitoring port has no authentication, so it is added only to a Service of type ClusterIP. Mutable.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=3
 	ServicePorts []ServicePort `json:"servicePorts,omitempty"`
 
 	// clientsFrom lists the peers that the NetworkPolicy allows to reach the client port, in addition to the controller's
-	// namespace. It is also the default for the WebSocket and MQTT ports. If it is empty, every peer is allowed. Mutable.
+	// namespace and the backup Jobs of the cluster's namespace. It is also the default for the WebSocket and MQTT ports.
+	// If it is empty, every peer is allowed, unless another NetworkPolicy selects the servers. Mutable.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
@@ -451,8 +452,8 @@ type Exporter struct {
 	// +optional
 	Enabled *bool `json:"enabled,omitempty"`
 	// consumerMetrics adds series for each JetStream consumer, such as jetstream_consumer_num_pending. Defaults to
-	// false, because thousands of consumers need more than the default resources. The MonitoringReady condition warns
-	// of that. Changing it restarts the servers one at a time.
+	// false, because thousands of consumers make a scrape expensive. It removes the exporter's default limits.
+	// Changing it restarts the servers one at a time.
 	// +optional
 	ConsumerMetrics *bool `json:"consumerMetrics,omitempty"`
 	// image overrides the exporter image. Unset fields use the controller's defaults, but the default digest applies
@@ -466,7 +467,7 @@ type Exporter struct {
 	// +kubebuilder:validation:MaxItems=64
 	From []networkingv1.NetworkPolicyPeer `json:"from,omitempty"`
 	// resources replaces the exporter's default requests (10m CPU, 32Mi memory) and limits (500m CPU, 256Mi memory).
-	// Changing it restarts the servers one at a time.
+	// With consumerMetrics, there are no default limits. Changing it restarts the servers one at a time.
 	// +optional
 	Resources *corev1.ResourceRequirements `json:"resources,omitempty"`
 	// podMonitor creates a PodMonitor for the exporter. Also admit Prometheus in exporter.from. Mutable.

@@ -95,6 +95,20 @@ func certificate(t *testing.T, name string) map[string][]byte {
 	return data
 }
 
+func TestPublishedMonitoringPortBlocks(t *testing.T) {
+	release := newRelease(t, "")
+	service := &release.Services[0].Spec
+	service.Type = corev1.ServiceTypeLoadBalancer
+	service.Ports = append(service.Ports, corev1.ServicePort{Name: "monitor", Port: render.PortMonitor})
+
+	var plan takeover.Plan
+	natsconvert.Convert(release, &plan)
+
+	if got := fmt.Sprint(plan.Blockers); !strings.Contains(got, "Port 8222 of Service a-nats has no authentication") {
+		t.Errorf("blockers = %s, want one for the monitoring port", got)
+	}
+}
+
 func server(release *natsconvert.Release) *corev1.Container {
 	return &release.StatefulSet.Spec.Template.Spec.Containers[0]
 }

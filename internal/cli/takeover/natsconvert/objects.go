@@ -70,6 +70,9 @@ func (c *conversion) convertClientService(service *corev1.Service) {
 				"Service of your own", port.Port, service.Name)
 		case ports[port.Name] != int64(port.Port) || port.Name == portRoutes:
 			c.plan.Block("Port %d of Service %s would be lost. Move it to a Service of your own", port.Port, service.Name)
+		case port.Name == portMonitor && template.Type != "":
+			c.plan.Block("Port %d of Service %s has no authentication, so the operator leaves it off a %s. Disable "+
+				"service.ports.monitor, or move it to a Service of your own", port.Port, service.Name, template.Type)
 		case port.Name != portClient:
 			c.spec.ServicePorts = append(c.spec.ServicePorts, v1beta1.ServicePort(port.Name))
 		}

@@ -27,8 +27,12 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 		return cancellation
 	}
 
-	if out := r.runUntilStop(ctx, r.guardDeletion); out.Stops() { // before any server is created
-		return out
+	preparation := r.runUntilStop(ctx,
+		r.followIsolation, // also while the cluster is blocked or suspended
+		r.guardDeletion,   // before any server is created
+	)
+	if preparation.Stops() {
+		return preparation
 	}
 
 	steps := r.convergingSteps()

@@ -57,6 +57,8 @@ type Reconciler struct {
 	OwnerID owner.ID
 	// Namespace is the controller's namespace, which the NetworkPolicy admits. It is empty outside a Pod.
 	Namespace string
+	// AssumeDefaultDeny treats every cluster as if another NetworkPolicy selected its servers.
+	AssumeDefaultDeny bool
 	// Exporter is the default Prometheus exporter image.
 	Exporter render.ExporterDefaults
 	// PodDefaults are the installation's settings for the servers' Pods.

@@ -34,6 +34,7 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 			v1beta1.ConditionReady, v1beta1.ConditionProgressing, v1beta1.ConditionStoragePressure, v1beta1.ConditionDeleting,
 			v1beta1.ConditionGatewaysConnected, v1beta1.ConditionLeafnodesConnected, v1beta1.ConditionMonitoringReady,
 			v1beta1.ConditionCARotation, v1beta1.ConditionSettingsIgnored, v1beta1.ConditionSuspended,
+			v1beta1.ConditionAccessRestricted,
 		},
 		Warnings: []string{
 			v1beta1.ReasonReconcileFailed, v1beta1.ReasonInvalidSpec, v1beta1.ReasonScaleDownBlocked,

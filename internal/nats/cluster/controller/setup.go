@@ -26,7 +26,8 @@ import (
 
 // Cached returns the manager's cache options for the kinds that the controller watches.
 func Cached() map[client.Object]cache.ByObject {
-	return manager.Cached(v1beta1.LabelCluster, append(referenced(), &v1beta1.NatsCluster{}), labelled())
+	unfiltered := append(referenced(), &v1beta1.NatsCluster{}, &networkingv1.NetworkPolicy{})
+	return manager.Cached(v1beta1.LabelCluster, unfiltered, labelled())
 }
 
 // referenced returns the kinds that a NatsCluster's references depend on.
@@ -41,7 +42,6 @@ func referenced() []client.Object {
 func labelled() []client.Object {
 	return []client.Object{
 		&appsv1.StatefulSet{}, &corev1.ConfigMap{}, &corev1.Service{}, &policyv1.PodDisruptionBudget{},
-		&networkingv1.NetworkPolicy{},
 		&corev1.Pod{}, &corev1.PersistentVolumeClaim{},
 	}
 }
@@ -62,6 +62,7 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 	for _, object := range referenced() {
 		build = build.Watches(object, handler.EnqueueRequestsFromMapFunc(r.byReference))
 	}
+	build = build.Watches(&networkingv1.NetworkPolicy{}, handler.EnqueueRequestsFromMapFunc(r.byPolicy))
 	return fairqueue.ByNamespace(options).Complete(build, r.ByName())
 }
 
@@ -95,6 +96,28 @@ func (r *Reconciler) byReference(ctx context.Context, object client.Object) []re
 		if refersTo(&cluster, object.GetNamespace()) {
 			found = append(found, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&cluster)})
 		}
+	}
+	return found
+}
+
+// byPolicy maps the NetworkPolicy of a NatsCluster to that cluster, and any other to all NatsClusters in its namespace.
+func (r *Reconciler) byPolicy(ctx context.Context, policy client.Object) []reconcile.Request {
+	if policy.GetLabels()[v1beta1.LabelCluster] == policy.GetName() {
+		return []reconcile.Request{{NamespacedName: client.ObjectKeyFromObject(policy)}}
+	}
+
+	var clusters v1beta1.NatsClusterList
+	err := r.Client.List(ctx, &clusters, client.InNamespace(policy.GetNamespace()), client.UnsafeDisableDeepCopy)
+	if err != nil {
+		log.FromContext(ctx).Error(err,
+			"Cannot list the NatsClusters affected by a NetworkPolicy; waiting for the next resync", "object",
+			client.ObjectKeyFromObject(policy))
+		return nil
+	}
+
+	var found []reconcile.Request
+	for _, cluster := range clusters.Items {
+		found = append(found, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&cluster)})
 	}
 	return found
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/systemuser"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/trust"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/evictions"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/isolation"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/links"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -52,6 +53,7 @@ type reconciliation struct {
 	snap           observe.Snapshot      // observeServers
 	damage         damage.Result         // observeServers
 	zones          zones.Result          // observeServers
+	isolation      isolation.Result      // followIsolation
 	budget         evictions.Budget      // syncBudget
 	accounts       accounts.Result       // syncAccounts
 	connections    links.Observation     // observeLinks
@@ -114,6 +116,23 @@ func (r *reconciliation) observeServers(ctx context.Context) {
 
 	r.zones = zones.Read(ctx, r.Live, r.snap)
 	r.report.Zones = r.zones
+}
+
+// followIsolation narrows the NetworkPolicy as soon as another policy selects the servers. A failed write stops no
+// other step.
+func (r *reconciliation) followIsolation(ctx context.Context) outcome.Outcome {
+	result, err := isolation.Read(ctx, r.Client, r.cluster, r.snap.Known(), r.AssumeDefaultDeny)
+	if err != nil {
+		return step.Fail(r.cluster, err)
+	}
+	r.isolation = result
+	r.report.Isolation = &result
+
+	if result.IsIsolated() {
+		err := isolation.Narrow(ctx, r.env, r.cluster, r.Namespace, r.Mesh)
+		r.noteFailure(outcome.Continue().With(step.Fail(r.cluster, err).Waits...))
+	}
+	return outcome.Continue()
 }
 
 // guardDeletion maintains the finalizer that blocks a deletion while streams remain.
@@ -197,6 +216,7 @@ func (r *reconciliation) prepareRenderInput(context.Context) outcome.Outcome {
 	r.input = render.Input{
 		Cluster:             r.cluster,
 		ControllerNamespace: r.Namespace,
+		Isolated:            r.isolation.IsIsolated(),
 		Exporter:            r.Exporter,
 		Defaults:            r.PodDefaults,
 		Mesh:                r.Mesh,

@@ -47,6 +47,9 @@ func Ignored(cluster *v1beta1.NatsCluster) []string {
 		"servicePorts[mqtt]":      spec.MQTT == nil && slices.Contains(spec.ServicePorts, MQTT),
 	})
 
+	add(isExternal(spec.Service), "that port has no authentication, and the Service is reachable from outside",
+		map[string]bool{"servicePorts[monitor]": slices.Contains(spec.ServicePorts, nameMonitor)})
+
 	hasReplicas := spec.Replicas > 1 && spec.JetStream != nil && spec.JetStream.VolumeClaimTemplate != nil
 	canReplace := spec.Replicas > 2 && HasSystemUser(spec)
 	add(!hasReplicas, "no data is replicated on PVCs",

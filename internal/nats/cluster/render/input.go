@@ -23,6 +23,8 @@ type Input struct {
 	Cluster *v1beta1.NatsCluster
 	// ControllerNamespace may reach the monitoring port. If it is empty, the NetworkPolicy closes that port.
 	ControllerNamespace string
+	// Isolated is true if another policy selects the servers. The NetworkPolicy then opens no port to every peer.
+	Isolated bool
 	// Exporter supplies defaults for spec.exporter.image.
 	Exporter ExporterDefaults
 	// Defaults are those of the installation, with the Runtime that the cluster keeps.

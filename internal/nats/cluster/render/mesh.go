@@ -27,6 +27,14 @@ func (m *Mesh) Set(name string) error {
 	return nil
 }
 
+// tunnel returns the port of the mesh's tunnel, or nothing without a mesh.
+func (m Mesh) tunnel() []networkingv1.NetworkPolicyPort {
+	if m == "" {
+		return nil
+	}
+	return policyPort(tunnelPorts[m])
+}
+
 // admit returns the rules with what the mesh needs. The tunnel leads to every port. If the clients are restricted, it
 // therefore admits only the peers that some rule names, even if another listener is open to all.
 func (m Mesh) admit(
@@ -38,7 +46,7 @@ func (m Mesh) admit(
 
 	for i := range rules {
 		if len(rules[i].From) > 0 || !restrictsClients {
-			rules[i].Ports = append(rules[i].Ports, policyPort(tunnelPorts[m])...)
+			rules[i].Ports = append(rules[i].Ports, m.tunnel()...)
 		}
 	}
 	if m == MeshIstio {

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	backupv1alpha1 "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
@@ -162,6 +163,33 @@ func TestNetworkPolicyAdmits(t *testing.T) {
 			},
 			want: map[int32]string{client: "-yy---", 7422: all},
 		},
+		"isolated": {
+			change: func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
+				in.Isolated = true
+				spec.WebSocket = &v1beta1.AdvertisedListener{}
+				spec.Leafnodes = &v1beta1.AdvertisedListener{}
+				spec.MQTT = &v1beta1.Listener{From: scrape[1:]}
+			},
+			want: map[int32]string{
+				client: "--y---", 8080: none, 7422: none, 1883: "y-----", route: "---y--", monitor: "--y---",
+			},
+		},
+		"isolated, clientsFrom": {
+			change: func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
+				in.Isolated = true
+				spec.ClientsFrom = scrape[:1]
+				spec.WebSocket = &v1beta1.AdvertisedListener{}
+				spec.Leafnodes = &v1beta1.AdvertisedListener{}
+			},
+			want: map[int32]string{client: "-yy---", 8080: "-y----", 7422: none},
+		},
+		"isolated, Istio": {
+			change: func(in *render.Input, _ *v1beta1.NatsClusterSpec) {
+				in.Isolated = true
+				in.Mesh = render.MeshIstio
+			},
+			want: map[int32]string{client: "--y---", 15008: "--yy--"},
+		},
 		"no exporter": {
 			change: func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
 				spec.Exporter.From = scrape
@@ -200,5 +228,24 @@ func TestNetworkPolicyAdmits(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestBackupJobsAreAdmittedOnlyFromTheClustersNamespace(t *testing.T) {
+	jobLabels := map[string]string{backupv1alpha1.LabelOperation: "Backup"}
+	for name, restrict := range map[string]func(*render.Input, *v1beta1.NatsClusterSpec){
+		"isolated": func(in *render.Input, _ *v1beta1.NatsClusterSpec) { in.Isolated = true },
+		"clientsFrom": func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
+			spec.ClientsFrom = []networkingv1.NetworkPolicyPeer{{IPBlock: &networkingv1.IPBlock{CIDR: "192.0.2.0/24"}}}
+		},
+	} {
+		policy := find[*networkingv1.NetworkPolicy](t, mustRender(t, quickstartWith(restrict)).Shared)
+
+		for namespace, want := range map[string]bool{"messaging": true, "elsewhere": false} {
+			job := peer{namespace: namespace, labels: jobLabels, ip: "10.1.0.6"}
+			if got := admits(t, policy, render.PortClient, job); got != want {
+				t.Errorf("%s: a Job in %s is admitted = %t, want %t", name, namespace, got, want)
+			}
+		}
 	}
 }

@@ -25,6 +25,8 @@ type plan struct {
 	limits              limits
 	runtime             podspec.Runtime
 	mesh                Mesh
+	// isolated is Input.Isolated.
+	isolated bool
 	// hasSecretPresets is true if the generated users are in the file with the secret settings.
 	hasSecretPresets bool
 	// grown and regrowing are those of Input.
@@ -200,6 +202,7 @@ func planOf(in Input) (plan, error) {
 	p := plan{
 		cluster:             in.Cluster,
 		controllerNamespace: in.ControllerNamespace,
+		isolated:            in.Isolated,
 		exporter:            exporter,
 		limits:              limits.whileExpanding(in),
 		grown:               in.Grown,

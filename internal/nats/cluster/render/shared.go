@@ -4,11 +4,9 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -38,7 +36,8 @@ func sharedObjects(p plan) []client.Object {
 	return shared
 }
 
-// clientService exposes the client port and spec.servicePorts.
+// clientService exposes the client port and spec.servicePorts. The monitoring port has no authentication, so it never
+// leaves the Kubernetes cluster.
 func clientService(p plan) *corev1.Service {
 	service := serviceFrom(p, p.cluster.Name, p.cluster.Spec.Service, servicePort(nameClient, PortClient))
 	for _, l := range p.listeners {
@@ -47,7 +46,7 @@ func clientService(p plan) *corev1.Service {
 		}
 	}
 
-	if slices.Contains(p.cluster.Spec.ServicePorts, nameMonitor) {
+	if slices.Contains(p.cluster.Spec.ServicePorts, nameMonitor) && !isExternal(p.cluster.Spec.Service) {
 		service.Spec.Ports = append(service.Spec.Ports, servicePort(nameMonitor, PortMonitor))
 	}
 	return service
@@ -129,77 +128,4 @@ func DisruptionBudget(cluster *v1beta1.NatsCluster) *policyv1.PodDisruptionBudge
 		budget.Spec.MaxUnavailable = spec.MaxUnavailable
 	}
 	return budget
-}
-
-// networkPolicy admits routes from the servers, and clients from the peers that the spec lists or else from anywhere.
-// The unauthenticated monitoring port is open only to the controller's namespace and spec.monitor.from. The exporter
-// serves the same data, so its port admits only that namespace and spec.exporter.from. Loopback traffic and kubelet
-// probes are not subject to the policy.
-func networkPolicy(p plan) *networkingv1.NetworkPolicy {
-	var controller []networkingv1.NetworkPolicyPeer
-	if p.controllerNamespace != "" {
-		controller = []networkingv1.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{
-			MatchLabels: map[string]string{corev1.LabelMetadataName: p.controllerNamespace},
-		}}}
-	}
-
-	servers := []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{
-		MatchLabels: selectServers(p.cluster.Name),
-	}}}
-	rules := append(listenerRules(p, controller),
-		networkingv1.NetworkPolicyIngressRule{Ports: policyPort(portRoute), From: servers})
-	// A rule without peers admits all traffic, so omit it instead.
-	if monitors := slices.Concat(controller, p.cluster.Spec.Monitor.From); len(monitors) > 0 {
-		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(PortMonitor), From: monitors})
-	}
-
-	scrapers := append(slices.Clip(controller), p.cluster.Spec.Exporter.From...)
-	if p.exporter.enabled && len(scrapers) > 0 {
-		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(portMetrics), From: scrapers})
-	}
-
-	if p.scrubs && len(controller) > 0 {
-		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(agent.Port), From: controller})
-	}
-
-	return &networkingv1.NetworkPolicy{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy"},
-		ObjectMeta: meta(p.cluster, p.cluster.Name),
-		Spec: networkingv1.NetworkPolicySpec{
-			PodSelector: metav1.LabelSelector{MatchLabels: selectServers(p.cluster.Name)},
-			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
-			Ingress:     p.mesh.admit(rules, len(p.cluster.Spec.ClientsFrom) > 0),
-		},
-	}
-}
-
-// listenerRules returns the rules for the client port and the optional listeners, the unrestricted ports first.
-func listenerRules(p plan, controller []networkingv1.NetworkPolicyPeer) []networkingv1.NetworkPolicyIngressRule {
-	var rules []networkingv1.NetworkPolicyIngressRule
-	var open []networkingv1.NetworkPolicyPort
-	add := func(port int32, from, also []networkingv1.NetworkPolicyPeer) {
-		if len(from) == 0 {
-			open = append(open, policyPort(port)...)
-			return
-		}
-		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(port), From: slices.Concat(also, from)})
-	}
-
-	clients := p.cluster.Spec.ClientsFrom
-	add(PortClient, clients, controller)
-	for _, l := range p.listeners {
-		if len(l.From) == 0 && (l.Name == WebSocket || l.Name == MQTT) {
-			l.From = clients
-		}
-		add(l.Port, l.From, nil)
-	}
-
-	if len(open) == 0 { // a rule without ports would open all of them
-		return rules
-	}
-	return slices.Insert(rules, 0, networkingv1.NetworkPolicyIngressRule{Ports: open})
-}
-
-func policyPort(port int32) []networkingv1.NetworkPolicyPort {
-	return []networkingv1.NetworkPolicyPort{{Protocol: ptr.To(corev1.ProtocolTCP), Port: new(intstr.FromInt32(port))}}
 }

@@ -3,6 +3,7 @@ package status
 import (
 	"strings"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/common"
@@ -13,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
 
-// notices returns the CARotation and SettingsIgnored conditions that apply.
+// notices returns the CARotation, SettingsIgnored and AccessRestricted conditions that apply.
 func notices(r Report, waits common.Waits) (conditions []metav1.Condition) {
 	if rotations := wait.Of(waits, opCARotation); len(rotations) > 0 {
 		conditions = append(conditions, fromWaits(v1beta1.ConditionCARotation, metav1.ConditionTrue, rotations))
@@ -26,6 +27,14 @@ func notices(r Report, waits common.Waits) (conditions []metav1.Condition) {
 		message := msgfmt.Truncate("No effect: "+strings.Join(ignored, "; ")+".", maxLength)
 		conditions = append(conditions,
 			condition(v1beta1.ConditionSettingsIgnored, metav1.ConditionTrue, v1beta1.ReasonNoEffect, message))
+	}
+
+	access := meta.FindStatusCondition(r.Cluster.Status.Conditions, v1beta1.ConditionAccessRestricted)
+	if r.Isolation != nil {
+		access = r.Isolation.Condition(r.Cluster)
+	}
+	if access != nil {
+		conditions = append(conditions, *access)
 	}
 	return conditions
 }

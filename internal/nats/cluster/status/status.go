@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/accounts"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/leafrevocation"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/isolation"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/links"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -64,6 +65,8 @@ type Report struct {
 	DeadNodes []wait.Wait
 	// Zones has the zone of each server.
 	Zones zones.Result
+	// Isolation has the other policies that select the servers. nil preserves the AccessRestricted condition.
+	Isolation *isolation.Result
 	// Credentials lists the servers that need a restart for a login or certificate while the steps are blocked.
 	Credentials credentialrestart.Plan
 	// Started lists the servers that had been scaled to zero.

@@ -1,0 +1,43 @@
+package plan
+
+import (
+	"context"
+	"slices"
+
+	networkingv1 "k8s.io/api/networking/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/isolation"
+)
+
+// describeIsolation names the listeners of a NatsCluster that stay closed because of an existing NetworkPolicy, or one
+// that is applied with it. It returns "" if there are none, and for other kinds.
+func (p Planner) describeIsolation(ctx context.Context, object client.Object) string {
+	cluster, isCluster := object.(*natscluster.NatsCluster)
+	if !isCluster {
+		return ""
+	}
+
+	operators, _ := p.Session.Operators(ctx) // the cluster's preview reports an error
+	operator, _ := kube.FindOperator(operators, natscontroller.Owner, cluster.Namespace)
+	reader := overlay{Client: p.Session, commit: p.commit}
+	result, err := isolation.Read(ctx, reader, cluster, nil, operator.Flags[isolation.Flag] == "true")
+	if err != nil {
+		p.Warn("the operator makes a check that this prediction leaves out: " + err.Error())
+	}
+	return result.DescribeClosed(cluster)
+}
+
+// addPolicies adds the commit's NetworkPolicies of a namespace to the list, in place of their stored versions.
+func (c commit) addPolicies(list *networkingv1.NetworkPolicyList, namespace string) {
+	for _, object := range c.objects {
+		planned, isPolicy := object.(*networkingv1.NetworkPolicy)
+		if isPolicy && planned.Namespace == namespace {
+			isOld := func(policy networkingv1.NetworkPolicy) bool { return policy.Name == planned.Name }
+			list.Items = append(slices.DeleteFunc(list.Items, isOld), *planned)
+		}
+	}
+}
