@@ -50,6 +50,14 @@ var (
 		domain store store_dir storedir max_mem max_mem_store max_memory_store max_file max_file_store sync sync_interval`)
 )
 
+// IsManaged reports whether spec.extraConfig must not set the key of a section. The section "" is the top level.
+func IsManaged(section, key string) bool {
+	if section == "" {
+		return slices.Contains(managedKeys, key)
+	}
+	return slices.Contains(managedKeys, section) || slices.Contains(managedSectionKeys, strings.ToLower(key))
+}
+
 // planSections sets the configuration that is merged over config, and the file with the secret settings.
 func (p *plan) planSections(in Input) error {
 	spec := p.cluster.Spec
@@ -211,7 +219,7 @@ func extraProblem(path, key string, value any, generated object) string {
 	switch {
 	case key != strings.ToLower(key): // nats-server ignores case, so two spellings would compete
 		return name + " must be in lower case"
-	case slices.Contains(managedKeys, key):
+	case IsManaged("", key):
 		return key + managed
 	case hasNull(value):
 		return name + " contains null, which nats-server would read as a string"
@@ -222,7 +230,7 @@ func extraProblem(path, key string, value any, generated object) string {
 	}
 
 	for _, inner := range slices.Sorted(maps.Keys(section)) {
-		if slices.Contains(managedSectionKeys, strings.ToLower(inner)) {
+		if IsManaged(key, inner) {
 			return key + "." + inner + managed
 		}
 		if strings.EqualFold(inner, "unique_tag") {
