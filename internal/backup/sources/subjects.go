@@ -15,7 +15,8 @@ const (
 	maxNamedStreams = 23
 )
 
-// allowedSubjects returns the subjects to which a Job publishes. Without streams to restore, they change nothing.
+// allowedSubjects returns the subjects to which a Job publishes. Without streams to restore, no request changes
+// anything, but the user still can: the server publishes its reply to any subject that a request names.
 func allowedSubjects(domain string, restored []task.Target) (subjects []string) {
 	// A restore checks origins, followers and limits, and compares the consumers.
 	requests := []string{"STREAM.LIST", "STREAM.INFO.*", "INFO", "CONSUMER.NAMES.*", "CONSUMER.LIST.*"}
