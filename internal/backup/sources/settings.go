@@ -44,7 +44,7 @@ func undeclaredAccess(bucket adminapi.Bucket, hasGarageBucket bool) (keys []admi
 	for _, key := range bucket.Keys {
 		label, marked := marker.SplitKey(key.Name)
 		isOfJob := keyplan.LabelOf(adminapi.Key{Name: key.Name}) != ""
-		isOwnBucket := len(key.LocalAliases) > 0 && !hasGarageBucket
+		isOwnBucket := key.Permissions.Owner && len(key.LocalAliases) > 0 && !hasGarageBucket
 		if !isOfJob && (marked.IsZero() || isOwnBucket) {
 			key.Name = label
 			keys = append(keys, key)
@@ -189,8 +189,8 @@ func (r *configuration) addAlias(ctx context.Context, alias string) error {
 	return err
 }
 
-// addAccess returns a bucket without a GarageBucket to a key that had its own name for it. Any other access is only
-// reported, because an administrator may have withdrawn it since the backup.
+// addAccess returns a bucket without a GarageBucket to a key that owned it under a name of its own, as its creator
+// does. Any other access is only reported, because an administrator may have withdrawn it since the backup.
 func (r *configuration) addAccess(ctx context.Context, key adminapi.BucketKey) error {
 	what := fmt.Sprintf("the access of key %s (%.64q)", key.ID, key.Name)
 	if hasAccess(r.observed, key) {
@@ -212,6 +212,7 @@ func (r *configuration) addAccess(ctx context.Context, key adminapi.BucketKey) e
 	if err := r.observe(reply, err); err != nil {
 		return err
 	}
+	r.cluster.access.Emit("SettingsRestored", "Returned bucket %s to its owner, key %s", r.As, key.ID)
 	for _, name := range key.LocalAliases {
 		alias := adminapi.Alias{BucketID: r.id, KeyID: key.ID, Local: name}
 		if err := r.observe(garage.AddBucketAlias(ctx, alias)); err != nil {

@@ -219,8 +219,13 @@ func (d *description) laggingMajority() (lagging []string) {
 // restored. Replacing it with the same archive then loses nothing. A shorter stream does not count, because a client
 // can have published to the part that an interrupted transfer has left.
 func (e expectation) isUntouched(t target) bool {
-	if t.description == nil || t.isLeaderless() || t.State.LastSeq != e.lastSequence || len(t.silent) > 0 {
-		return false
+	return !e.mayHaveAdvanced(t) && t.State.LastSeq == e.lastSequence
+}
+
+// mayHaveAdvanced reports whether the target or a consumer is ahead of the archive, or cannot tell.
+func (e expectation) mayHaveAdvanced(t target) bool {
+	if t.description == nil || t.isLeaderless() || t.State.LastSeq > e.lastSequence || len(t.silent) > 0 {
+		return true
 	}
 
 	saved := map[string]savedConsumer{}
@@ -229,12 +234,12 @@ func (e expectation) isUntouched(t target) bool {
 	}
 	for name, found := range t.consumers {
 		state := saved[name].State // zero for a new consumer
-		hasAdvanced := found.Delivered.Consumer > state.Delivered.Consumer || found.AckFloor.Consumer > state.AckFloor.Consumer
-		if hasAdvanced && isData(found.Config) {
-			return false
+		isAhead := found.Delivered.Consumer > state.Delivered.Consumer || found.AckFloor.Consumer > state.AckFloor.Consumer
+		if isAhead && isData(found.Config) {
+			return true
 		}
 	}
-	return true
+	return false
 }
 
 // readTarget returns a stream, with its consumers if it has any.

@@ -3,12 +3,17 @@ package streams
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"io"
 	"maps"
+	"strconv"
 	"strings"
 
 	"github.com/nats-io/jsm.go/backup"
 )
+
+// fewestReplicas is what a stream gets in a cluster that is too small for it. Fewer would not survive a server's loss.
+const fewestReplicas = 3
 
 // config returns the configuration with which the stream is written.
 func (r *Restore) config(archived object, current *description) object {
@@ -76,6 +81,9 @@ func (r *Restore) adapt(config object, err error) bool {
 		config["num_replicas"] = 1
 	case hasCode(err, codeNoPeers) && !isUnavailable(err) && config["placement"] != nil:
 		delete(config, "placement")
+	case strings.HasSuffix(text, "no suitable peers for placement") && config.number("num_replicas") > fewestReplicas:
+		// The server gives no further reason if the cluster is too small.
+		config["num_replicas"] = json.Number(strconv.Itoa(fewestReplicas))
 	case strings.Contains(text, "subjects overlap") && r.isRenamed():
 		// The original still has the subjects. A cluster can repeat this error in its reply to the next attempt.
 		delete(config, "subjects")

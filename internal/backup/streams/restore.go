@@ -102,17 +102,27 @@ func (r *Restore) facts(d *description) overwrite.Stream {
 func (r *Restore) mayReplace(ctx context.Context, current *description) (bool, error) {
 	facts := r.facts(current)
 	r.wasUntouched = false
-	if facts.MayReplace(r.Target.Overwrite) || !r.isFromCopy(current) {
+	if r.Target.Overwrite || facts.IsUnused() || !r.isFromCopy(current) {
 		return facts.MayReplace(r.Target.Overwrite), nil
 	}
+	isOwnAttempt := current.Config.child("metadata")[restoringKey] == r.ID
+	if isOwnAttempt && facts.MayReplace(false /* isAcknowledged */) {
+		return true, nil
+	}
 
-	err := patiently(ctx, func() error {
-		t, err := r.Client.readTarget(ctx, r.Target.As)
-		r.wasUntouched = err == nil && r.isFromCopy(t.description) && r.expected.isUntouched(t)
+	// Clients may have used what another restore has left for any length of time.
+	var t target
+	err := patiently(ctx, func() (err error) {
+		t, err = r.Client.readTarget(ctx, r.Target.As)
 		return err
 	})
+	if err != nil {
+		return false, err
+	}
+	r.wasUntouched = r.isFromCopy(t.description) && r.expected.isUntouched(t)
 	facts.Untouched = r.wasUntouched
-	return facts.MayReplace(r.Target.Overwrite), err
+	facts.Partial = facts.Partial && !r.expected.mayHaveAdvanced(t)
+	return facts.MayReplace(false /* isAcknowledged */), nil
 }
 
 // Conflicts returns the effects of the restore on this stream, and the target with its current size if that has data
@@ -236,6 +246,9 @@ func (r *Restore) Apply(ctx context.Context) error {
 		return err
 	}
 	finishErr := r.finish(ctx, a.Config, err == nil)
+	if failure.Reason(err) == task.Differs { // a later backup may have the incomplete stream
+		return fmt.Errorf("%w. Repeat the restore with --run %s", err, r.Item.Run)
+	}
 	return cmp.Or(err, finishErr)
 }
 
@@ -250,8 +263,15 @@ func (r *Restore) isAlreadyComplete(ctx context.Context, current *description) b
 	}
 
 	t, err := r.Client.readTarget(ctx, r.Target.As)
+	if err != nil || !r.expected.isUntouched(t) {
+		return false
+	}
+
+	config := r.config(r.archived.Config, current)
+	delete(config, "metadata") // which has the markers
+	changed := r.expected.changedSettings(t, config, func(consumer object) { delete(consumer, "metadata") })
 	lacking := r.expected.compare(t, r.expected.activated) // a consumer that has expired since must return
-	return err == nil && r.expected.isUntouched(t) && len(lacking.lost)+len(lacking.pending) == 0
+	return len(changed)+len(lacking.lost)+len(lacking.pending) == 0
 }
 
 // checkArchive reads the whole archive if the target has something to lose, or if messages can expire. Otherwise the

@@ -209,7 +209,7 @@ func TestRepeatedRestoreAsksOnlyAboutWhatClientsHaveUsed(t *testing.T) {
 	ctx := t.Context()
 	source := accounts[0]
 	target := accounts[1]
-	names := []string{"CONSUMED", "INCOMPLETE", "INTACT", "PUBLISHED", "RECREATED"}
+	names := []string{"CANCELLED", "CONSUMED", "EDITED", "INCOMPLETE", "INTACT", "PUBLISHED", "RECREATED"}
 	for _, name := range names {
 		stream := source.fill(jetstream.StreamConfig{Name: name}, 5)
 		consumer := must.Get(stream.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: "billing"}))
@@ -223,20 +223,29 @@ func TestRepeatedRestoreAsksOnlyAboutWhatClientsHaveUsed(t *testing.T) {
 	must.Do(target.DeleteConsumer(ctx, "RECREATED", "billing"))
 	atTheEnd := jetstream.ConsumerConfig{Durable: "billing", DeliverPolicy: jetstream.DeliverNewPolicy}
 	must.Get(target.CreateConsumer(ctx, "RECREATED", atTheEnd))
+	edited := target.info("EDITED").Config
+	edited.MaxMsgs = 100
+	must.Get(target.UpdateStream(ctx, edited))
 	created := target.info("INTACT").Created
 	expectSuccess(t, s.restoreStreams(1, target, names...))
 	expectEqual(t, "differences", inventory.Diff(source.inventory(t), target.inventory(t)), "")
 	expectEqual(t, "creation of the intact stream", target.info("INTACT").Created, created)
 
 	target.add("PUBLISHED", 1)
-	must.Do(must.Get(must.Get(target.Consumer(ctx, "CONSUMED", "billing")).Next()).DoubleAck(ctx))
+	cancelled := target.info("CANCELLED").Config
+	cancelled.Metadata["backup.holdfast.dev/restoring"] = "a restore that was cancelled after its transfer"
+	must.Get(target.UpdateStream(ctx, cancelled))
+	for _, name := range []string{"CANCELLED", "CONSUMED"} {
+		must.Do(must.Get(must.Get(target.Consumer(ctx, name, "billing")).Next()).DoubleAck(ctx))
+	}
 	used := target.inventory(t)
-	result := expectFailure(t, s.restoreStreams(1, target, names...), task.WouldOverwrite, "CONSUMED")
-	expectEqual(t, "conflicts", effects(result), []string{"CONSUMED Overwrite", "PUBLISHED Overwrite"})
+	result := expectFailure(t, s.restoreStreams(1, target, names...), task.WouldOverwrite, "CANCELLED")
+	expectEqual(t, "conflicts", effects(result),
+		[]string{"CANCELLED Overwrite", "CONSUMED Overwrite", "PUBLISHED Overwrite"})
 	expectEqual(t, "changes without consent", inventory.Diff(used, target.inventory(t)), "")
 
 	changed := strings.Count(inventory.Diff(source.inventory(t), used), "changed ")
-	expectEqual(t, "the positions and messages that the inventory shows as changed", changed, 3)
+	expectEqual(t, "the positions and messages that the inventory shows as changed", changed, 4)
 }
 
 func TestRestoreIntoAnEmptyTargetDownloadsTheArchiveOnce(t *testing.T) {
@@ -262,4 +271,18 @@ func TestDamagedArchiveLeavesNoPartOfAStream(t *testing.T) {
 	damage(t, s, 1, "streams/app/ORDERS/stream.arc.s2", flip)
 	expectFailure(t, s.restoreStreams(1, accounts[1], "ORDERS"), task.Corrupt, "ORDERS")
 	expectEqual(t, "the target", accounts[1].inventory(t), inventory.Inventory{})
+}
+
+func TestStreamWithFiveReplicasIsRestoredOnThreeServers(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	source := startNATS(t, "", 5)[0]
+	fillOrders(source, 5)
+	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	expectSuccess(t, s.task(task.Backup, 1))
+
+	target := startNATS(t, "", 3)[0]
+	expectSuccess(t, s.restoreStreams(1, target, "ORDERS"))
+	expectOrders(t, source, target)
+	expectEqual(t, "replicas", target.info("ORDERS").Config.Replicas, 3)
 }
