@@ -73,6 +73,9 @@ func TestNatsClusterNeverWidensIsolation(t *testing.T) {
 		Should(gomega.ContainElement(gomega.HaveField("Type", natscluster.ConditionSuspended)))
 	f.Must(f.apply(defaultDeny))
 	f.Eventually(f.openPorts).Should(gomega.BeEmpty())
+	f.Delete("NetworkPolicy", "default-deny")
+	f.Eventually(f.openPorts).Should(gomega.ConsistOf(render.PortClient))
+	f.Must(f.apply(defaultDeny))
 
 	t.Log("Peers without logins do not separate tenants")
 	f.Must(f.apply(with("clientsFrom: [{podSelector: {}}]")))

@@ -118,7 +118,7 @@ func (r *reconciliation) observeServers(ctx context.Context) {
 	r.report.Zones = r.zones
 }
 
-// followIsolation narrows the NetworkPolicy as soon as another policy selects the servers. A failed write stops no
+// followIsolation narrows the NetworkPolicy for as long as another policy selects the servers. A failed write stops no
 // other step.
 func (r *reconciliation) followIsolation(ctx context.Context) outcome.Outcome {
 	result, err := isolation.Read(ctx, r.Client, r.cluster, r.snap.Known(), r.AssumeDefaultDeny)
@@ -128,10 +128,8 @@ func (r *reconciliation) followIsolation(ctx context.Context) outcome.Outcome {
 	r.isolation = result
 	r.report.Isolation = &result
 
-	if result.IsIsolated() {
-		err := isolation.Narrow(ctx, r.env, r.cluster, r.Namespace, r.Mesh)
-		r.noteFailure(outcome.Continue().With(step.Fail(r.cluster, err).Waits...))
-	}
+	err = result.Follow(ctx, r.env, r.cluster, r.Namespace, r.Mesh)
+	r.noteFailure(outcome.Continue().With(step.Fail(r.cluster, err).Waits...))
 	return outcome.Continue()
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
@@ -31,6 +32,15 @@ func (s Snapshot) Advanceable(server Server) []settled.Group {
 			return a.RaftGroup == g.RaftGroup && a.Last == g.On(server.Name).Last.Max
 		})
 	})
+}
+
+// RevertVersion returns the remedy for a server that runs a tested version, while the spec has an untested one.
+func (s Snapshot) RevertVersion(server string) []wait.Remedy {
+	running := s.Settled.Servers[server].Version
+	if !scrub.KnowsFormat(running) || scrub.KnowsFormat(s.Cluster.Spec.Version) {
+		return nil
+	}
+	return []wait.Remedy{wait.EditSpec("Set spec.version back to " + running + " until this has ended")}
 }
 
 // UntestedFormat returns the version that the server runs, or that the spec gives it next, if the format of its files

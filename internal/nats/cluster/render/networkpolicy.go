@@ -74,6 +74,18 @@ func IsolatedPolicy(
 	return policyWith(cluster, kept)
 }
 
+// ReopenedPolicy returns the cluster's NetworkPolicy with the rules, and with one that opens the listeners without
+// peers to everyone. The cluster must have such a listener.
+func ReopenedPolicy(
+	cluster *v1beta1.NatsCluster, rules []networkingv1.NetworkPolicyIngressRule, mesh Mesh,
+) *networkingv1.NetworkPolicy {
+	open := listenerRules(plan{cluster: cluster, listeners: Listeners(cluster)})[0]
+	if len(cluster.Spec.ClientsFrom) == 0 {
+		open.Ports = append(open.Ports, mesh.tunnel()...)
+	}
+	return policyWith(cluster, append([]networkingv1.NetworkPolicyIngressRule{open}, rules...))
+}
+
 func policyWith(
 	cluster *v1beta1.NatsCluster, rules []networkingv1.NetworkPolicyIngressRule,
 ) *networkingv1.NetworkPolicy {
@@ -132,6 +144,7 @@ func (l Listener) peers(cluster *v1beta1.NatsCluster) []networkingv1.NetworkPoli
 func PodLabels(cluster *v1beta1.NatsCluster, server string) map[string]string {
 	labels := podspec.Overlay(cluster.Spec.PodTemplate.Metadata.Labels, serverLabels(cluster.Name, server))
 	labels[appsv1.StatefulSetPodNameLabel] = PodName(server)
+	labels[appsv1.PodIndexLabel] = "0"
 	return labels
 }
 

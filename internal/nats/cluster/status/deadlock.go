@@ -33,7 +33,7 @@ func checkElectable(r Report) (w wait.Wait) {
 				"Unless the operator restarts the server, delete the Pod. The next one skips the messages that no replica has"))
 		}
 		if streams := r.Settled.Deadlocked(server.Name); len(streams) > 0 {
-			w = closed(streams[0], server.Name)
+			w = closed(streams[0], server.Name, r.snapshot().RevertVersion(server.Name)...)
 			if version := r.snapshot().UntestedFormat(server.Name); version != "" {
 				w.Cause += ". The operator cannot end that, because it writes no files of the untested nats-server " + version
 			}

@@ -82,9 +82,9 @@ func isolates(policy networkingv1.NetworkPolicySpec, pods []labels.Set) bool {
 	return slices.ContainsFunc(pods, func(pod labels.Set) bool { return selector.Matches(pod) })
 }
 
-// Narrow removes the rules that admit every peer from the cluster's existing NetworkPolicy. It does not render the
-// spec, so it also works while that is blocked or the cluster is suspended.
-func Narrow(
+// Follow removes the rules that admit every peer from the cluster's existing NetworkPolicy, or adds them again when the
+// isolation has ended. It changes nothing else, so it also works while the spec is blocked or the cluster is suspended.
+func (r Result) Follow(
 	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, controllerNamespace string, mesh render.Mesh,
 ) error {
 	live := &networkingv1.NetworkPolicy{}
@@ -93,10 +93,16 @@ func Narrow(
 	}
 
 	admitsAll := func(rule networkingv1.NetworkPolicyIngressRule) bool { return len(rule.From) == 0 }
-	if env.DryRun || !metav1.IsControlledBy(live, cluster) || !slices.ContainsFunc(live.Spec.Ingress, admitsAll) {
+	isOpen := slices.ContainsFunc(live.Spec.Ingress, admitsAll)
+	switch {
+	case env.DryRun || !metav1.IsControlledBy(live, cluster):
 		return nil
+	case r.IsIsolated() && isOpen:
+		return env.Apply(ctx, cluster, render.IsolatedPolicy(cluster, live.Spec.Ingress, controllerNamespace, mesh))
+	case !r.IsIsolated() && !isOpen && len(render.UnrestrictedListeners(cluster)) > 0:
+		return env.Apply(ctx, cluster, render.ReopenedPolicy(cluster, live.Spec.Ingress, mesh))
 	}
-	return env.Apply(ctx, cluster, render.IsolatedPolicy(cluster, live.Spec.Ingress, controllerNamespace, mesh))
+	return nil
 }
 
 // DescribeClosed names each listener that is not opened, with the field that opens it. It returns "" if there is none.

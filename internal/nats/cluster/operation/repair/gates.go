@@ -128,7 +128,7 @@ func (v view) checkSupported() wait.Wait {
 	}
 	if version := v.UntestedFormat(server.Name); v.step.Action == storecheck.Trim && version != "" {
 		return gateSupported.Closedf("the files of nats-server %s are untested, so %s cannot be trimmed", version,
-			server.Name).With(wait.Do("Choose another replica or restore the stream"))
+			server.Name).With(v.RevertVersion(server.Name)...).With(wait.Do("Choose another replica or restore the stream"))
 	}
 	return wait.Wait{}
 }
