@@ -4391,6 +4391,66 @@ spec:
                     maxLength: 253
                     minLength: 1
                     type: string
+                  streamCount:
+                    description: streamCount is the number of streams, including key-value
+                      buckets and object stores.
+                    format: int32
+                    maximum: 2147483647
+                    minimum: 1
+                    type: integer
+                  streams:
+                    description: 'streams lists up to five streams: those with a problem,
+                      and then the largest.'
+                    items:
+                      description: StreamSummary describes one stream.
+                      properties:
+                        account:
+                          description: account is the account's public key, or its
+                            name if no NATS operator signed it.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                        behind:
+                          description: behind lists the servers whose replica is offline
+                            or catching up.
+                          items:
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          maxItems: 128
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        bytes:
+                          description: |-
+                            bytes is the size of its messages. It is updated when that has changed by a tenth, and by at least 1 MiB. It is
+                            absent below 1 MiB.
+                          format: int64
+                          minimum: 1
+                          type: integer
+                        leader:
+                          description: leader is the server that accepts its messages.
+                            It is absent if there is none.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        name:
+                          description: name is the name of the stream.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                        replicas:
+                          description: replicas is the configured number of replicas.
+                          format: int32
+                          maximum: 2147483647
+                          minimum: 1
+                          type: integer
+                      required:
+                      - account
+                      - name
+                      type: object
+                    maxItems: 5
+                    type: array
+                    x-kubernetes-list-type: atomic
                 type: object
               leafRemotes:
                 description: leafRemotes has one entry for each of spec.leafRemotes.
@@ -5143,6 +5203,30 @@ spec:
                       description: ready reports whether the server's Pod is Ready
                         and the server reports no write error.
                       type: boolean
+                    storage:
+                      description: storage is the last usage that the server has reported.
+                      minProperties: 1
+                      properties:
+                        full:
+                          description: full is true if the server refuses writes,
+                            because it has reached a limit or its volume has no space
+                            left.
+                          type: boolean
+                        limitBytes:
+                          description: 'limitBytes is the space for file streams:
+                            maxFileStore, or the size of the volume if that is smaller.'
+                          format: int64
+                          minimum: 1
+                          type: integer
+                        usedPercent:
+                          description: usedPercent is the share of that space that
+                            messages take. It is updated when it is off by a whole
+                            percent.
+                          format: int32
+                          maximum: 100
+                          minimum: 1
+                          type: integer
+                      type: object
                     unreplicatedConsumers:
                       description: |-
                         unreplicatedConsumers is like unreplicatedStreams, for the durable consumers of replicated streams, as

@@ -85,6 +85,8 @@ const (
 
 // Reasons for the StoragePressure condition.
 const (
+	// ReasonDiskFull (True) means that a volume has no room for writes.
+	ReasonDiskFull = "DiskFull"
 	// ReasonLowDiskSpace (True) means that a volume is at least 90% full, or lacks room for metadata snapshots.
 	ReasonLowDiskSpace = "LowDiskSpace"
 	// ReasonSufficientDiskSpace (False) means that no node reports a volume that is 90% full.

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -65,23 +66,34 @@ func (s *Session) Check(ctx context.Context, ref policy.Reference) error {
 		return fmt.Errorf("listing GarageReferenceGrants: %w", err)
 	}
 
-	for i := range grants.Items {
-		allowed, err := s.Allows(ctx, &grants.Items[i], ref)
-		if err != nil {
-			return err
-		}
-		if allowed {
-			return nil
-		}
+	isAllowed := func(ref policy.Reference) (bool, error) {
+		return anyAllows(grants.Items, func(grant *v1beta1.GarageReferenceGrant) (bool, error) {
+			return s.Allows(ctx, grant, ref)
+		})
+	}
+	if allowed, err := isAllowed(ref); allowed || err != nil {
+		return err
 	}
 
 	remedy := "Create the grant, or remove the reference"
 	if ref.ToKind == v1beta2.KindGarageCluster { // spec.clusterRef is required and immutable
 		remedy = "Create the grant"
 	}
-	return resource.Waiting(v1beta1.ReasonReferenceNotPermitted, "The reference is not permitted. Namespace %s needs a "+
-		"GarageReferenceGrant from {kind: %s, namespace: %s} to {kind: %s, name: %s}.", ref.ToNamespace, ref.FromKind,
-		ref.FromNamespace, ref.ToKind, ref.ToName).With(wait.Do(remedy))
+	declared := DeclaredReferences(s.object)
+	if !slices.Contains(declared, ref) {
+		return notPermitted(ref).With(wait.Do(remedy))
+	}
+
+	denied := lists.Filter(declared, func(other policy.Reference) bool { // so that one edit fixes all
+		allowed, err := isAllowed(other)
+		return !allowed && err == nil
+	})
+	return notPermitted(denied...).With(wait.Do(remedy+". To print its manifest, run", "kubectl", "holdfast", "status",
+		wait.KindOf(s.object)+"/"+s.object.GetName(), "-n", s.object.GetNamespace()))
+}
+
+func notPermitted(denied ...policy.Reference) *resource.Problem {
+	return resource.Waiting(v1beta1.ReasonReferenceNotPermitted, "%s", DescribeDenied(denied))
 }
 
 // Allows reports whether one grant allows the reference. It reads each namespace at most once per reconcile.

@@ -130,7 +130,7 @@ func (o Operation) Running(waits ...Wait) []Wait {
 	if len(waits) > 0 {
 		return waits
 	}
-	return o.Waits(GateProgress.Closed("the operator is taking the next step"))
+	return o.Waits(GateProgress.Closed("the next step is about to start"))
 }
 
 // Closed returns the waits that block, in order, or nil.

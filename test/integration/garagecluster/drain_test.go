@@ -160,7 +160,7 @@ func (l *drainFixture) expectPlannedAmounts() {
 		return nil, err
 	}}
 
-	l.Expect([]string{plan(3), plan(5)}).To(gomega.HaveEach(gomega.ContainSubstring("an unknown amount of data")))
+	l.Expect([]string{plan(3), plan(5)}).To(gomega.HaveEach(gomega.ContainSubstring("does not report how much")))
 }
 
 // A scale-down drains the node without losing objects, and is blocked below the replication factor. Scaling up again

@@ -170,6 +170,8 @@ const (
 // Reasons for the StoragePressure condition. WriteFailed (True) precedes them. ObservationFailed (Unknown) means that a
 // responding server did not report whether it can write.
 const (
+	// ReasonFull (True) means that a server has reached maxFileStore or maxMemoryStore, and refuses writes.
+	ReasonFull = "Full"
 	// ReasonAlmostFull (True) means that a server is close to a JetStream limit or to the size of its volume.
 	ReasonAlmostFull = "AlmostFull"
 	// ReasonLimitExceedsCapacity (True) means that a JetStream limit is more than the Pod's volume or memory can hold.

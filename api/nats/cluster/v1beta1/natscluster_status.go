@@ -436,6 +436,68 @@ type JetStreamStatus struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=320
 	GrownVolumes []GrownVolume `json:"grownVolumes,omitempty"`
+	// streamCount is the number of streams, including key-value buckets and object stores.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	StreamCount int32 `json:"streamCount,omitempty"`
+	// streams lists up to five streams: those with a problem, and then the largest.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=5
+	Streams []StreamSummary `json:"streams,omitempty"`
+}
+
+// MaxStreamSummaries is the length limit of status.jetstream.streams.
+const MaxStreamSummaries = 5
+
+// StreamSummary describes one stream.
+type StreamSummary struct {
+	// account is the account's public key, or its name if no NATS operator signed it.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	Account string `json:"account,omitempty"`
+	// name is the name of the stream.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	Name string `json:"name,omitempty"`
+	// bytes is the size of its messages. It is updated when that has changed by a tenth, and by at least 1 MiB. It is
+	// absent below 1 MiB.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	Bytes int64 `json:"bytes,omitempty"`
+	// replicas is the configured number of replicas.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	Replicas int32 `json:"replicas,omitempty"`
+	// leader is the server that accepts its messages. It is absent if there is none.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	Leader string `json:"leader,omitempty"`
+	// behind lists the servers whose replica is offline or catching up.
+	// +optional
+	// +listType=atomic
+	Behind ServerNames `json:"behind,omitempty"`
+}
+
+// StorageUsage is how much of its JetStream storage a server uses.
+//
+// +kubebuilder:validation:MinProperties=1
+type StorageUsage struct {
+	// limitBytes is the space for file streams: maxFileStore, or the size of the volume if that is smaller.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	LimitBytes int64 `json:"limitBytes,omitempty"`
+	// usedPercent is the share of that space that messages take. It is updated when it is off by a whole percent.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=100
+	UsedPercent int32 `json:"usedPercent,omitempty"`
+	// full is true if the server refuses writes, because it has reached a limit or its volume has no space left.
+	// +optional
+	Full *bool `json:"full,omitempty"`
 }
 
 // GrownVolume is a volume that is larger than the spec requests.
@@ -500,6 +562,9 @@ type ServerStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=1024
 	Message string `json:"message,omitempty"`
+	// storage is the last usage that the server has reported.
+	// +optional
+	Storage StorageUsage `json:"storage,omitzero"`
 	// volumeUID identifies the JetStream storage that the server last ran on. It is the UID of the PVC, or of the Pod
 	// if storage is ephemeral.
 	// This field is internal.

@@ -37,9 +37,17 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} cannot reach another site or its storage cluster.
+- alert: GarageDiskFull
+  expr: |
+    max by (kind, namespace, name) (garage_operator_condition{type="StoragePressure", reason="DiskFull"})
+  for: 1m
+  labels: {severity: critical}
+  annotations:
+    summary: >-
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has a volume that is full and refuses writes.
 - alert: GarageDiskAlmostFull
   expr: |
-    max by (kind, namespace, name) (garage_operator_condition{type="StoragePressure", status="True"})
+    max by (kind, namespace, name) (garage_operator_condition{type="StoragePressure", reason="LowDiskSpace"})
   for: 15m
   labels: {severity: warning}
   annotations:

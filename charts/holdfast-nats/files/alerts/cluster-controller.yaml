@@ -50,6 +50,14 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has a server that cannot write to its storage.
+- alert: NatsStorageFull
+  expr: |
+    max by (kind, namespace, name) (nats_operator_condition{type="StoragePressure", reason="Full"})
+  for: 1m
+  labels: {severity: critical}
+  annotations:
+    summary: >-
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has a server that is full and refuses writes.
 - alert: NatsStorageAlmostFull
   expr: |
     max by (kind, namespace, name) (nats_operator_condition{

@@ -206,10 +206,14 @@ func dataToMove(
 		}
 	}
 
-	if amount := drain.DescribeStored(ctx, env, snap, ids, uint64(replicas)); amount != "" {
-		return " (" + subject + amount + ")"
+	amount := drain.DescribeStored(ctx, env, snap, ids, uint64(replicas))
+	switch amount {
+	case "":
+		return ""
+	case drain.UnknownAmount:
+		return " (" + amount + ")"
 	}
-	return ""
+	return " (" + subject + amount + ")"
 }
 
 // prepareSnapshot reads and renders the cluster as it would be once the operator has updated its GarageNodes. If that

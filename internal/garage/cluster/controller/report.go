@@ -58,6 +58,7 @@ var (
 				v1beta2.ReasonRemotesUnreachable, v1beta2.ReasonConcurrentLayoutWriter, v1beta2.ReasonLayoutDiverged,
 				v1beta2.ReasonRetirementBlocked, v1beta2.ReasonRecordsMissing, v1beta2.ReasonRolesBelowQuorum,
 				v1beta2.ReasonReconcileFailed, v1beta2.ReasonPartitionsBelowQuorum, v1beta2.ReasonLowDiskSpace,
+				v1beta2.ReasonDiskFull,
 				v1beta2.ReasonSustainedUnreachable, v1beta2.ReasonWouldDropBelowReplicationFactor,
 				v1beta2.ReasonDataVolumeLost, v1beta2.ReasonMetadataVolumeLost, v1beta2.ReasonNodeUnreachable,
 				v1beta2.ReasonMetadataDamaged, v1beta2.ReasonNoIntactMetadata,

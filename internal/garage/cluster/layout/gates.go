@@ -216,7 +216,7 @@ func checkRolesKept(v view) wait.Wait {
 	cause := " lost its role outside a drain; the role is restored once the other nodes have copied its data"
 	if len(v.restorableNodes()) < len(v.lost) {
 		cause = " gets no role while another storage role is down and has no GarageNode, " +
-			"which condition StorageRecoveryReady reports within ten minutes"
+			"for which the status offers a recovery within ten minutes"
 	}
 	return GateLost.If(len(v.lost) > 0, msgfmt.Names(v.lost)+cause).On(v.lost...)
 }

@@ -26,7 +26,7 @@ func (n Node) WhyUnfitForBlockRepair() string {
 	case !n.CaughtUp():
 		return "has not caught up on metadata"
 	case !record.DatabaseTrusted():
-		return "may have an empty or rolled-back database (see condition FullyReplicated)"
+		return "may have an empty or rolled-back database"
 	}
 	return ""
 }

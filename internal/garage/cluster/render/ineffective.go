@@ -20,10 +20,12 @@ import (
 var publicEndpointVersion = adminapi.Version{Major: 2, Minor: 5}
 
 // IneffectiveSettings returns a warning for each group of accepted settings that has no effect. hasStatefulNodes is
-// true if a storage GarageNode outside the pools exists.
-func IneffectiveSettings(cluster *v1beta2.GarageCluster, hasStatefulNodes bool) []string {
+// true if a storage GarageNode outside the pools exists. explicit has the paths that the user is known to have set,
+// even if their value is the default.
+func IneffectiveSettings(cluster *v1beta2.GarageCluster, hasStatefulNodes bool, explicit ...string) []string {
 	spec := cluster.Spec
 	s := newSettingsAudit(cluster.Spec)
+	s.explicit = explicit
 	s.flag("the operator connects its own nodes; list others in spec.network.bootstrapPeers", "discovery")
 	s.flag("the operator finds the peers through the Admin API", "connectTo.bootstrapPeers")
 	s.flag("a gateway stores no objects, so its PVC is always deleted with it", "gateway.pvcRetentionPolicy")
@@ -166,6 +168,7 @@ var neutral = map[string][]any{
 // A settingsAudit collects warnings about the fields of a spec, which it addresses by their JSON paths.
 type settingsAudit struct {
 	spec     map[string]any
+	explicit []string
 	warnings []string
 }
 
@@ -194,7 +197,8 @@ func (s *settingsAudit) get(path string) any {
 func (s *settingsAudit) flag(why string, paths ...string) {
 	isSet := func(path string) bool {
 		value := s.get(path)
-		return value != nil && !slices.Contains(neutral[path], value)
+		isNeutral := slices.Contains(neutral[path], value) && !slices.Contains(s.explicit, path)
+		return value != nil && !isNeutral
 	}
 	s.warn(why, lists.Filter(paths, isSet)...)
 }

@@ -7,10 +7,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -82,6 +84,9 @@ func (r Report) storagePressure(nodes map[string]v1beta1.GarageNodeStatus) metav
 			". Expand it, or set storage.metadataAutoSnapshotInterval to never.")
 	}
 
+	if full := lists.Filter(r.waits, func(w common.Wait) bool { return w.Gate == gateDisk.Name }); len(full) > 0 {
+		return condition(v1beta2.ConditionStoragePressure, metav1.ConditionTrue, v1beta2.ReasonDiskFull, wait.Message(full))
+	}
 	if len(problems) > 0 {
 		return condition(v1beta2.ConditionStoragePressure, metav1.ConditionTrue, v1beta2.ReasonLowDiskSpace,
 			strings.Join(problems, " "))

@@ -149,6 +149,9 @@ func (r Report) layoutPending() bool {
 // layoutWaits completes the waits of the layout change with what only the whole report shows.
 func (r Report) layoutWaits() []wait.Wait {
 	waits := r.Layout.Waits()
+	if r.onlyLacksAnswers(waits) {
+		waits = nil
+	}
 	operation := wait.Operation{Name: layout.Operation}
 	if len(waits) > 0 {
 		operation = waits[0].Operation
@@ -156,6 +159,14 @@ func (r Report) layoutWaits() []wait.Wait {
 	waits = append(waits, operation.Waits(r.checkNotDiverged(), r.checkRemovedNodes())...)
 	waits = layout.Explained(waits, gateDiverged, layout.GateSites)
 	return layout.Explained(waits, gateSkipped, layout.GateSyncing)
+}
+
+// onlyLacksAnswers reports whether a cluster that has a layout seems to need a change only because no node responds.
+// That is an outage, which healthWaits reports.
+func (r Report) onlyLacksAnswers(waits []wait.Wait) bool {
+	_, responds := r.view()
+	return !responds && r.Cluster.Status.HasLayout() && r.Layout.Journal == nil &&
+		len(layout.Only(waits, layout.GateAnswers)) == len(waits)
 }
 
 func (r Report) lostNodeHint() string { return wait.Describe(r.checkRemovedNodes()) }

@@ -139,7 +139,7 @@ func TestDrainConditions(t *testing.T) {
 				}}
 			},
 			cluster: "False Draining: " + name(2) + " is draining, phase WaitingForBlockGC. " +
-				"Waiting: the operator is taking the next step. To cancel the drain, withdraw the request: " +
+				"Waiting: the next step is about to start. To cancel the drain, withdraw the request: " +
 				"kubectl holdfast drain " + name(2) + " -n ns --cancel",
 			node:   "False Preparing: ",
 			scaled: "False ScaleDownSafe",

@@ -119,6 +119,12 @@ func TestPhaseSeparatesPlannedChangesFromIncidents(t *testing.T) {
 			condition: v1beta2.ConditionStoragePressure,
 			text:      "True LowDiskSpace: At least 90% full: g-storage-1 (metadata)",
 		},
+		"disk is full": {
+			change:    func(r *Report) { editProcess(*r, 1, func(p *observe.Process) { p.Info.Metadata = free(4096) }) },
+			phase:     v1beta2.PhaseDegraded,
+			condition: v1beta2.ConditionStoragePressure,
+			text:      "True DiskFull: The metadata volume of g-storage-1 is full",
+		},
 		"disk is full before Garage 2.4": {
 			change: func(r *Report) {
 				editProcess(*r, 1, func(p *observe.Process) {

@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
@@ -56,7 +57,7 @@ var (
 	// gateNodes waits for a node that no operation restarts to run, prove its identity and connect to its peers.
 	gateNodes = wait.Gate{Name: "NodesReady", Patience: wait.Startup, Reason: v1beta2.ReasonNotAllReplicasReady}
 	// gateDisk waits for the user to make room on a volume that is full.
-	gateDisk = wait.Gate{Name: "StorageWritable", Reason: v1beta2.ReasonLowDiskSpace}
+	gateDisk = wait.Gate{Name: "StorageWritable", Reason: v1beta2.ReasonDiskFull}
 )
 
 // operationWaits returns the waits of the operations that this reconcile has evaluated, by operation.
@@ -292,6 +293,9 @@ func (r Report) healthWaits(next v1beta2.GarageClusterStatus, nodes map[string]v
 		switch {
 		case full.Blocks():
 			waits = append(waits, full)
+		case r.isStoppedByUser(node):
+			cause := name + " has no Pod, and stays stopped while its spec.maintenance.suspended is true"
+			waits = append(waits, layout.NewAdvisor(r.snapshot()).CheckSuspended(name, cause))
 		case node.Refusal.Blocks() && !r.snapshot().IsLost(node):
 			waits = append(waits, node.Refusal)
 		case node.DeadHost.Blocks() && !r.snapshot().IsLost(node):
@@ -302,7 +306,10 @@ func (r Report) healthWaits(next v1beta2.GarageClusterStatus, nodes map[string]v
 	}
 
 	if len(down) == 0 {
-		return wait.Operation{Name: operationHealth}.Waits(append(waits, r.checkHealthy(next))...)
+		if !wait.Has(waits, layout.GateNodeResumed) {
+			waits = append(waits, r.checkHealthy(next))
+		}
+		return wait.Operation{Name: operationHealth}.Waits(waits...)
 	}
 
 	// Naming the node as the wait's step gives each node its own deadline while Kubernetes restarts one after another.
@@ -310,6 +317,13 @@ func (r Report) healthWaits(next v1beta2.GarageClusterStatus, nodes map[string]v
 	down[0] = down[0].With(first.Inspect())
 	return append(wait.Operation{Name: operationHealth}.Waits(waits...),
 		wait.Operation{Name: operationHealth, Step: first.Name()}.Waits(down...)...)
+}
+
+// isStoppedByUser reports whether the node is suspended and its StatefulSet is scaled to zero.
+func (r Report) isStoppedByUser(node observe.Node) bool {
+	set, isStatefulSet := node.Workload.(statefulset.Workload)
+	isStopped := isStatefulSet && set.IsScaledToZero() && node.Pod == nil
+	return node.IsSuspended() && isStopped && !r.snapshot().IsLost(node)
 }
 
 // isUnexplained reports whether the node is down or in conflict, and no wait that can become overdue says why.

@@ -42,7 +42,7 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 			v1beta1.ReasonGateBlocked, v1beta1.ReasonReferenceNotPermitted,
 			v1beta1.ReasonReferenceNotFound, v1beta1.ReasonInvalidReference,
 			v1beta1.ReasonJetStreamDataRemains, v1beta1.ReasonLimitBelowUsage, v1beta1.ReasonExpansionBlocked,
-			v1beta1.ReasonWriteFailed, v1beta1.ReasonAlmostFull, v1beta1.ReasonLimitExceedsCapacity,
+			v1beta1.ReasonWriteFailed, v1beta1.ReasonFull, v1beta1.ReasonAlmostFull, v1beta1.ReasonLimitExceedsCapacity,
 			v1beta1.ReasonGatewayWithoutTLS, v1beta1.ReasonOwnMetaGroup, v1beta1.ReasonMembersUnreachable,
 			v1beta1.ReasonRemotesDisconnected, v1beta1.ReasonSecretNotReady, v1beta1.ReasonPodMonitorUnavailable,
 			v1beta1.ReasonNeededForQuorum, v1beta1.ReasonEncryptionKeyChanged,

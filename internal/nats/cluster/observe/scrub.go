@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 )
@@ -39,7 +40,7 @@ func (s Server) ScrubOutOfMemory() time.Time {
 }
 
 // NextScrubImage keeps the sidecar's image, or the lack of one, so that an upgrade of the controller restarts nothing.
-// A new server gets the current image. One that has run before loses a sidecar that may keep it out of service.
+// A new server gets the current image. One that has run before loses a sidecar that keeps it out of service.
 func (s Server) NextScrubImage(current string) string {
 	template := s.RequestedTemplate()
 	if template == nil {
@@ -56,8 +57,11 @@ func (s Server) NextScrubImage(current string) string {
 	return current
 }
 
-// ScrubFails reports whether the sidecar cannot start, or may be why the Pod is refused.
+// ScrubFails reports whether the sidecar cannot start, or is why the Pod is refused.
 func (s Server) ScrubFails() bool {
+	if template := s.RequestedTemplate(); template != nil && s.PodRefused() {
+		return pods.IsRefusedFor(s.Cause, podspec.Container(template.Spec.Containers, agent.Command))
+	}
 	status := pods.Container(s.Pod, agent.Command)
-	return s.PodRefused() || (status != nil && pods.CannotStart(*status))
+	return status != nil && pods.CannotStart(*status)
 }

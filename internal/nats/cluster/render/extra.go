@@ -40,6 +40,11 @@ var (
 		lame_duck_duration lame_duck_grace_period operator operators root roots root_operator root_operators
 		trusted trusted_keys resolver account_resolver accounts_resolver resolver_preload
 		system system_account no_system no_system_account no_sys_acc no_header_support leaf ws`)
+	// specFields maps those of them that the spec can set to their fields.
+	specFields = map[string]string{
+		"max_payload": "spec.maxPayload", "lame_duck_duration": "spec.lameDuck", "lame_duck_grace_period": "spec.lameDuck",
+		"operator": "spec.auth", "resolver": "spec.auth",
+	}
 	// logKeys send the log to another place than the container's output.
 	logKeys = []string{"log_file", "logfile", "syslog", "remote_syslog"}
 	// sections can be extended, but only the spec enables them.
@@ -219,6 +224,8 @@ func extraProblem(path, key string, value any, generated object) string {
 	switch {
 	case key != strings.ToLower(key): // nats-server ignores case, so two spellings would compete
 		return name + " must be in lower case"
+	case specFields[key] != "":
+		return key + " is managed by the controller; set " + specFields[key] + " instead"
 	case IsManaged("", key):
 		return key + managed
 	case hasNull(value):

@@ -18,6 +18,7 @@ func TestExtraConfigRejectsManagedKeysByName(t *testing.T) {
 			secret: `authorization: {token: s3cret}`,
 			want:   "",
 		},
+		{inline: `{"max_payload":1}`, secret: `{}`, want: "set spec.maxPayload instead"},
 		{inline: `{"server_name":"x"}`, secret: `{}`, want: "inline: server_name is managed"},
 		{inline: `{"Port":1}`, secret: `{}`, want: "Port must be in lower case"},
 		{inline: `{"jetstream":{"StoreDir":"/x"}}`, secret: `{}`, want: "jetstream.StoreDir is managed"},

@@ -1,6 +1,8 @@
 package status
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -8,10 +10,13 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 )
 
 // notices returns the CARotation, SettingsIgnored and AccessRestricted conditions that apply.
@@ -21,7 +26,7 @@ func notices(r Report, waits common.Waits) (conditions []metav1.Condition) {
 	}
 
 	servers, _ := r.Servers.Get()
-	ignored := append(render.Ignored(r.Cluster), storage.Overridden(r.Cluster, servers)...)
+	ignored := slices.Concat(render.Ignored(r.Cluster), storage.Overridden(r.Cluster, servers), missingSidecars(r))
 	if len(ignored) > 0 {
 		const maxLength = 4096
 		message := msgfmt.Truncate("No effect: "+strings.Join(ignored, "; ")+".", maxLength)
@@ -37,4 +42,22 @@ func notices(r Report, waits common.Waits) (conditions []metav1.Condition) {
 		conditions = append(conditions, *access)
 	}
 	return conditions
+}
+
+// missingSidecars returns a clause about the servers whose files cannot be verified, unless a rollout is about to give
+// them the sidecar.
+func missingSidecars(r Report) []string {
+	if r.Rendered == nil || r.Rendered.ScrubImage == "" || isRolling(r) {
+		return nil
+	}
+
+	lacking := lists.Filter(r.snapshot().Known(), func(server observe.Server) bool {
+		return server.Pod != nil && !server.Ephemeral() && !server.HasScrub()
+	})
+	if len(lacking) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("spec.verification on %s, because the Pod has no sidecar %s. The operator leaves that "+
+		"out if it keeps a Pod from starting, and adds it at the next rolling restart",
+		msgfmt.Names(lacking.Names()), agent.Command)}
 }

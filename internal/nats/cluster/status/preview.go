@@ -130,7 +130,11 @@ func previewRollout(r Report) (steps preview.Steps) {
 		steps.Note(preview.Wait, "spec.rollout.paused is true")
 	}
 	for _, w := range r.Rollout.Gates {
-		if !rollout.IsUnschedulable(w) {
+		switch {
+		case rollout.IsUnschedulable(w): // reported above
+		case w.Gate.NeedsUser() && !removalLeads(r) && !snap.Repairing():
+			steps.Note(preview.Blocked, wait.Describe(w))
+		default:
 			steps.Note(preview.Wait, msgfmt.Because(w.Gate.Name, wait.Describe(w)))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
@@ -79,4 +80,18 @@ func TestPreviewOfASuspensionNamesMemoryStreamsDespiteABlocker(t *testing.T) {
 	gomega.NewWithT(t).Expect(Preview(r, false)).To(gomega.ContainElements(
 		gomega.HaveField("Targets", []string{"memory stream A/M"}),
 		gomega.HaveField("Reason", gomega.ContainSubstring("the token is missing"))))
+}
+
+func TestPreviewIsBlockedByAGateThatOnlyTheUserCanOpen(t *testing.T) {
+	for gate, want := range map[wait.Gate]preview.Action{
+		rollout.GateEvacuated: preview.Blocked, observe.GateSettled: preview.Wait,
+	} {
+		r := healthy()
+		r.Restarts = map[string]string{"demo-2": "the version changes"}
+		r.Rollout.Gates = []wait.Wait{gate.Closed("why")}
+
+		if steps := previewRollout(r); !steps.Has(want) {
+			t.Errorf("%s: steps = %v, want %s", gate.Name, steps, want)
+		}
+	}
 }

@@ -289,6 +289,7 @@ func serverEntry(r Report, name string, server observe.Server) v1beta1.ServerSta
 	entry.Ready = new(entry.Message == "")
 	entry.Joining = trueOrNil(isJoining(r, entry))
 	entry.Unsettled = trueOrNil(r.Settled.Concerns(name))
+	entry.Storage = storage.Usage(server, r.Settled, entry.Storage)
 
 	reported, answers := r.Settled.Servers[name]
 	if !answers {
@@ -381,7 +382,8 @@ func jetstreamStatus(r Report) *v1beta1.JetStreamStatus {
 		next.Limits = old.Limits
 		next.GrownVolumes = old.GrownVolumes
 	}
-	if next.MetaLeader == "" && next.Limits == (v1beta1.JetStreamEffectiveLimits{}) {
+	next.Streams, next.StreamCount = summarizeStreams(r)
+	if next.MetaLeader == "" && next.Limits == (v1beta1.JetStreamEffectiveLimits{}) && next.StreamCount == 0 {
 		return nil
 	}
 	return next

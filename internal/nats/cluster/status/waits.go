@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
 
 // The operations in status.waits. A failed write belongs to wait.Reconcile.
@@ -82,6 +83,9 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 
 	if r.Settled.Settled && !wait.Has(changes, observe.GateQuorum) { // otherwise the cluster's own servers come first
 		waits = append(waits, of(opHealth, r.snapshot().Quorum().Check(r.snapshot().Known().Names()...))...)
+	}
+	if len(r.Expansion.InProgress) == 0 { // otherwise the user has already acted
+		waits = append(waits, of(opHealth, storage.CheckRoom(r.snapshot().Known(), r.Settled))...)
 	}
 	waits = append(waits, of(opHealth, refusals(r)...)...)
 	waits = append(waits, of(opHealth, checkConsumersLoaded(r), checkElectable(r))...)

@@ -66,6 +66,20 @@ tests:
           - {labels: '{alertname="GarageSiteDisconnected", name="f"}', value: 1}
           - {labels: '{alertname="GarageDiskAlmostFull", name="g"}', value: 1}
 
+  - name: Storage that is full
+    interval: 1m
+    input_series:
+      - series: garage_operator_condition{name="a", type="StoragePressure", status="True", reason="DiskFull"}
+        values: 1+0x15
+      - series: nats_operator_condition{name="b", type="StoragePressure", status="True", reason="Full"}
+        values: 1+0x15
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="GarageDiskFull", name="a"}', value: 1}
+          - {labels: '{alertname="NatsStorageFull", name="b"}', value: 1}
+
   - name: A bucket that fills up
     interval: 1m
     input_series:

@@ -88,6 +88,9 @@ func spaceOf(status adminapi.ClusterStatus, id adminapi.NodeID) (adminapi.Space,
 	return adminapi.Space{}, false
 }
 
+// UnknownAmount is the result of DescribeStored if a node does not count its blocks.
+const UnknownAmount = "Garage does not report how much data moves"
+
 // DescribeStored describes the most data that the nodes store together, divided by replicas. It returns "" if they are
 // empty.
 func DescribeStored(
@@ -105,7 +108,7 @@ func DescribeStored(
 
 		counts, known := statistics.Value.Blocks.Get()
 		if !known {
-			return "an unknown amount of data"
+			return UnknownAmount
 		}
 
 		size := counts.RCEntries * cmp.Or(snap.Plan.BlockSize(), defaultBlockSize)

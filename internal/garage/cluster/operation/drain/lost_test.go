@@ -109,7 +109,7 @@ func TestGateMessagesGiveRecoverySteps(t *testing.T) {
 	const (
 		inspect = ": no answer. Check that all Garage nodes run and can reach each other: " +
 			"kubectl get pods -n ns -l " + v1beta2.LabelCluster + "=g -o wide"
-		recovery = " is permanently lost, follow condition StorageRecoveryReady, which appears within ten minutes."
+		recovery = " is permanently lost, follow the recovery that the status offers within ten minutes."
 		lost     = "g-1" + inspect + ". If g-1" + recovery
 		revert   = "g-1" + foreignChanges + ". Revert all staged changes (can discard the staged layout changes of g): " +
 			"kubectl annotate garagecluster g -n ns --overwrite garage.rajsingh.info/revert-layout=true"

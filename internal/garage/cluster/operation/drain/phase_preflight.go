@@ -212,7 +212,7 @@ func (p *proof) withLossRemedies(closed wait.Wait) wait.Wait {
 	switch {
 	case p.latest.Version == 0: // no member reports a layout, so there is no further advice
 	case !adminapi.HasRole(p.latest.Roles, p.journal.ID):
-		return closed.With(wait.Do(lost + "follow condition StorageRecoveryReady, which appears within ten minutes"))
+		return closed.With(wait.Do(lost + "follow the recovery that the status offers within ten minutes"))
 	case !p.stillRequested() && p.removalIsStaged() && writer >= 0:
 		revert := p.Garage(lost+"discard the staged changes", p.Members[writer].Name, "layout", "revert", "--yes")
 		return closed.With(revert.Discarding(p.StagedChanges()))

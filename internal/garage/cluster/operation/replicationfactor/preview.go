@@ -2,6 +2,7 @@ package replicationfactor
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -10,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// Preview returns the migration that the spec requests, if any, and the specChecks that stop it.
+// Preview returns the migration that the spec requests, if any, and what already shows that it would not start.
 func Preview(snap observe.Snapshot, layoutPlan layout.Plan) (steps preview.Steps) {
 	if !Pending(snap.Cluster) {
 		return nil
@@ -25,7 +26,8 @@ func Preview(snap observe.Snapshot, layoutPlan layout.Plan) (steps preview.Steps
 
 	const anyImage = "operator" // a preview may not know the operator's image
 	in := Input{Snapshot: snap, Layout: layoutPlan, Image: anyImage}
-	for _, closed := range wait.Check(in, specChecks...) {
+	checks := append(slices.Clip(specChecks), Input.checkNoForeignNodes, Input.checkFreeSpace)
+	for _, closed := range wait.Check(in, checks...) {
 		if closed.Gate.NeedsUser() || closed.Gate == layout.GateEnoughNodes {
 			steps.Note(preview.Blocked, wait.Describe(closed))
 		} else {

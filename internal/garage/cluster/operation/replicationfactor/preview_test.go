@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
@@ -20,6 +22,10 @@ func TestPreview(t *testing.T) {
 		"confirmed":     {change: all(), want: []preview.Action{preview.Migrate}},
 		"not confirmed": {change: request("factor=2"), want: blocked},
 		"too few nodes": {change: all(specFactor(4), request("factor=4")), want: blocked},
+		"foreign node": {
+			change: reports(func(p *observe.Process) { p.Layout.Roles = append(p.Layout.Roles, adminapi.NodeRole{ID: "x"}) }),
+			want:   blocked,
+		},
 		"node is about to join": {
 			change: all(specFactor(4), request("factor=4"), func(in *Input) { in.Layout.Wanted = true }),
 			want:   []preview.Action{preview.Migrate, preview.Wait},

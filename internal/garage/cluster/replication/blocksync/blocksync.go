@@ -151,7 +151,7 @@ func (m Member) trackPendingWork(s *memberProgress, now time.Time) (why string, 
 	end := s.offloadedAt.Add(m.resyncDelay())
 	switch {
 	case s.offloadedAt.IsZero():
-		return "is offloading metadata or has just started", false
+		return "may still have metadata to move", false
 	case state.Untransferred > 0:
 		return "failed to transfer blocks that may have no other replica", true
 	case state.Unfetched == 0 && adminapi.AwaitsRetry(state.Workers, 0):

@@ -34,7 +34,7 @@ const (
 	idle       = adminapi.WorkerIdle
 	busy       = adminapi.WorkerBusy
 	throttled  = adminapi.WorkerThrottled
-	offloading = "a is offloading metadata or has just started"
+	offloading = "a may still have metadata to move"
 )
 
 func withWorkers(workers ...adminapi.Worker) MemberState { return MemberState{Workers: workers} }
@@ -250,7 +250,7 @@ func TestDecideWithSeveralMembers(t *testing.T) {
 		{
 			a:    done,
 			b:    done,
-			want: "a is offloading metadata or has just started; b is offloading metadata or has just started",
+			want: "a may still have metadata to move; b may still have metadata to move",
 		},
 		{a: silent, b: done, want: "a did not report whether it has blocks to move: no answer"},
 		{a: silent, b: silent, want: "a did not report whether it has blocks to move: no answer"}, // b was done
@@ -267,7 +267,7 @@ func TestFinishedMemberDoesNotHideOthers(t *testing.T) {
 	quiet := fact.Known(withWorkers(table(idle, 0), resyncWorker(1, idle, 0)))
 	got := Decide(layout.Advisor{}, []Member{{Name: "a", State: quiet}, {Name: "b", State: quiet}},
 		Progress{"a": {done: true}}, at(0)).Cause
-	if want := "b is offloading metadata or has just started"; got != want {
+	if want := "b may still have metadata to move"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

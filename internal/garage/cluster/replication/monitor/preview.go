@@ -43,8 +43,7 @@ func Preview(steps *preview.Steps, snap observe.Snapshot, now time.Time) {
 			return slices.Contains(s.Targets, n.node.Name()) && (ptr.Deref(n.Fetching, false) || n.hasReadError())
 		})
 		if s.Action == preview.Restart && len(atRisk) > 0 && render.Factor(snap.Cluster) > 1 {
-			(*steps)[i].Reason += "; a restart now makes " + msgfmt.Names(atRisk) +
-				" verify all blocks (see condition FullyReplicated)"
+			(*steps)[i].Reason += "; a restart now makes " + msgfmt.Names(atRisk) + " verify all blocks"
 		}
 	}
 }

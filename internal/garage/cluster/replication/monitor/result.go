@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/scanner"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/progress"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -96,7 +97,7 @@ func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
 		pending = m.awaitDisks(snap.Cluster)
 	}
 
-	r.Condition = m.condition(pending)
+	r.Condition = m.condition(pending, render.Factor(snap.Cluster))
 	r.Work = m.work(pending)
 	r.Condition.Message += m.wayIntoService(snap.Cluster)
 	if m.unhealthy == "" && pending.Gate != verify.GateRepairs {
@@ -139,7 +140,7 @@ func (m *Memory) awaitDisks(cluster *v1beta2.GarageCluster) wait.Wait {
 	return verify.GateRepairs.If(names != nil, "the scrub of "+msgfmt.Names(names)+" is repeated after a read error")
 }
 
-func (m *Memory) condition(pending wait.Wait) metav1.Condition {
+func (m *Memory) condition(pending wait.Wait, factor int32) metav1.Condition {
 	reason := v1beta2.ReasonRestoringReplicas
 	silent := m.names(func(n *member) bool { return n.silent != "" })
 	switch {
@@ -157,7 +158,11 @@ func (m *Memory) condition(pending wait.Wait) metav1.Condition {
 		reason = v1beta2.ReasonBlockErrors
 	}
 
-	return condition(metav1.ConditionFalse, reason, "Some data may lack a replica: "+wait.Describe(pending))
+	state := "Some data may lack a replica: "
+	if factor == 1 { // there are no other replicas
+		state = "The stored data is not confirmed yet: "
+	}
+	return condition(metav1.ConditionFalse, reason, state+wait.Describe(pending))
 }
 
 // awaitAcceptance returns the wait for the databases that stay in doubt, with the evidence and the user's options.
@@ -226,6 +231,6 @@ func Discount(snap observe.Snapshot, data *redundancy.Group) {
 	moved := verified.LayoutHash != placement(snap.Newest().Layout)
 	unexplained := ptr.Deref(verified.Outdated, false) && len(data.Down()) == 0
 	if verified.VerifiedAt != nil && (moved || unexplained) {
-		data.Unknown = cmp.Or(data.Unknown, "the replicas are not verified yet (see condition FullyReplicated)")
+		data.Unknown = cmp.Or(data.Unknown, "the nodes have not confirmed that they have all replicas")
 	}
 }

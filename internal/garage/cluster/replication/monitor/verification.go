@@ -157,7 +157,7 @@ func (m *Memory) whyUnavailable(snap observe.Snapshot) string {
 	case isSuspended(snap) || m.count((*member).isSuspendedBehind) > 0:
 		return "the cluster, or a node that must catch up, is suspended"
 	case m.count(func(n *member) bool { return n.inDoubt() && !n.isBeingChecked() }) > 0:
-		return "a metadata database is in doubt (see condition FullyReplicated)"
+		return "a metadata database may be empty or rolled back"
 	case busyNode(snap) != "" || snap.Cluster.Status.FactorMigration.Running():
 		return "a recovery, rollout, drain or migration must finish first"
 	}

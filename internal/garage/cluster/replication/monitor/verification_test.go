@@ -291,7 +291,7 @@ func TestRequestWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 	s.snap.Cluster.Annotations = map[string]string{common.AnnotationVerify: "now"}
 	s.members[2].Database = v1beta1.DatabaseIncomplete
 	g.Expect(s.after(t, time.Second)).To(gomega.BeEmpty())
-	g.Expect(s.verification.Members[0].Unavailable).To(gomega.ContainSubstring("in doubt"))
+	g.Expect(s.verification.Members[0].Unavailable).To(gomega.ContainSubstring("may be empty or rolled back"))
 
 	s.members[2].accept()
 	g.Expect(s.after(t, time.Second)).To(gomega.Equal("c"))

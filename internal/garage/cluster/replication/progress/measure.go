@@ -234,11 +234,11 @@ func (r Reading) sum(amount func(nodeWork) int64) (total int64) {
 func (n nodeWork) position() string {
 	switch {
 	case n.partitions > 0:
-		return fmt.Sprintf("%d table partitions left to sync", n.partitions)
+		return fmt.Sprintf("the metadata sync, with %d of its partitions left", n.partitions)
 	case n.repairs > 0:
 		return fmt.Sprintf("%d queued blocks, with a repair running", n.queued)
 	case n.queued == 0 && n.unindexed > 0:
-		return fmt.Sprintf("%d rows left to index", n.unindexed)
+		return fmt.Sprintf("the metadata indexing, with %d of its rows left", n.unindexed)
 	}
 	return fmt.Sprintf("%d queued blocks", n.queued)
 }

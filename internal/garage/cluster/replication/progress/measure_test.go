@@ -68,7 +68,7 @@ func TestWorkersShowWhetherWorkAdvances(t *testing.T) {
 		"a repair hangs": {
 			node: func(m uint64) workers { return busy(9000, repairing(min(m, 20))) }, want: "32 b is at",
 		},
-		"a partition keeps failing": {node: func(uint64) workers { return busy(0, syncing(1)) }, want: "b is at 1 table"},
+		"a partition keeps failing": {node: func(uint64) workers { return busy(0, syncing(1)) }, want: "with 1 of its"},
 		"a scrub advances":          {node: func(m uint64) workers { return busy(0, scrubbing(m)) }, isScrub: true},
 		"a scrub is paused": {
 			node: func(m uint64) workers { return busy(9000-m, scrubbing(8)) }, isScrub: true, want: "10 b is at 0.04%",

@@ -81,7 +81,7 @@ func (s *State) addProcesses(snap observe.Snapshot, conflicts map[string]string)
 		case !node.Ready() || node.Pod.UID != process.PodUID:
 			member.Problem = "its Pod is starting or stopping"
 		case !adminapi.HasRole(process.Layout.Roles, process.ID):
-			member.Problem = "it has no layout role; see condition StorageTopologyReady"
+			member.Problem = "it has no role in the layout yet"
 		default:
 			member.Ready = true
 		}

@@ -83,8 +83,11 @@ func TestScansDecideWhichReplicasCanBeCopied(t *testing.T) {
 		got := fmt.Sprint(d.Reason, " ", d.Damaged)
 		for _, server := range choices(d) {
 			var discards any = "?"
-			if count := Keep(cluster, d, server).Loss[0].Count; count != nil {
-				discards = *count
+			switch lost := Keep(cluster, d, server).Loss; {
+			case len(lost) == 0:
+				discards = 0
+			case lost[0].Count != nil:
+				discards = *lost[0].Count
 			}
 			got += fmt.Sprintf(" %s:%v", server, discards)
 		}

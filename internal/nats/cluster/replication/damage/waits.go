@@ -25,18 +25,26 @@ var (
 
 // Keep returns the consent to rebuild the replicas that differ from the server's.
 func Keep(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream, server string) consent.Consent {
-	lost := unknownLoss(d)
-	if discards := replicas.ScanOf(d, server).Discards; discards != nil {
-		lost = loss.AtMost(lost.Kind, lost.Name, uint64(*discards), lost.Unit)
-	}
-
 	return consent.Consent{
 		On:    cluster,
 		Key:   v1beta1.AnnotationAcceptKeptReplica,
 		Token: d.ID + ":" + server,
 		List:  true,
-		Loss:  loss.Loss{lost},
+		Loss:  lossOfKeeping(d, server),
 	}
+}
+
+// lossOfKeeping returns what the other replicas may have beyond the server's. It is empty if the scans found nothing.
+func lossOfKeeping(d v1beta1.DamagedStream, server string) loss.Loss {
+	lost := unknownLoss(d)
+	discards := replicas.ScanOf(d, server).Discards
+	switch {
+	case discards == nil:
+		return loss.Loss{lost}
+	case *discards == 0:
+		return nil
+	}
+	return loss.Loss{loss.AtMost(lost.Kind, lost.Name, uint64(*discards), lost.Unit)}
 }
 
 func unknownLoss(d v1beta1.DamagedStream) loss.Item {

@@ -29,14 +29,16 @@ type store struct {
 	settled.Store
 	// field is the name of its limit in spec.jetstream.limits, and medium describes what backs it.
 	field, medium string
+	// sizeName is what the user calls the size of the medium.
+	sizeName string
 	// capacity is the size of the medium in bytes, or 0 if it is unknown.
 	capacity int64
 }
 
 func storesOf(server observe.Server, verdict settled.Verdict) (memory, file store) {
 	process := verdict.Servers[server.Name]
-	memory = store{Store: process.Memory, field: "maxMemoryStore", medium: "memory limit"}
-	file = store{Store: process.File, field: "maxFileStore", medium: "volume"}
+	memory = store{Store: process.Memory, field: "maxMemoryStore", medium: "memory limit", sizeName: "memory limit"}
+	file = store{Store: process.File, field: "maxFileStore", medium: "volume", sizeName: "volume size"}
 	if server.Pod != nil {
 		memory.capacity = limitsOf(server.Pod.Spec).Memory().Value()
 		file.capacity = volumeSize(server)
@@ -155,10 +157,11 @@ func Pressure(servers observe.Servers, verdict settled.Verdict, previous *metav1
 	}
 
 	threshold := raiseAt
-	if previous != nil && previous.Reason == v1beta1.ReasonAlmostFull {
+	if previous != nil && (previous.Reason == v1beta1.ReasonAlmostFull || previous.Reason == v1beta1.ReasonFull) {
 		threshold = clearAt
 	}
 
+	refusal := CheckRoom(servers, verdict)
 	full, overcommitted := findPressure(servers, verdict, threshold)
 	accounts := findFullAccounts(verdict, previous != nil && previous.Reason == v1beta1.ReasonAccountAlmostFull)
 	switch {
@@ -166,6 +169,8 @@ func Pressure(servers observe.Servers, verdict settled.Verdict, previous *metav1
 		return condition(metav1.ConditionTrue, v1beta1.ReasonWriteFailed, verdict.Message+
 			". If the volume is full, free space or expand it. See status.waits before a restart, which without a PVC "+
 			"loses the server's data.")
+	case refusal.Blocks():
+		return condition(metav1.ConditionTrue, v1beta1.ReasonFull, wait.Describe(refusal))
 	case len(full) > 0:
 		return condition(metav1.ConditionTrue, v1beta1.ReasonAlmostFull,
 			msgfmt.Reasons(full)+". Delete messages or add capacity before writes fail.")

@@ -322,7 +322,7 @@ func (d *decision) planCleanup(p placement) {
 	case len(p.RoleIDs) > 0:
 		d.report(gateNodes.Closedf("The layout has role %.16s for Node %s, which pool %s does not select",
 			p.RoleIDs[0], p.Node, p.pool.Name),
-			wait.Do("Select the Node, or follow condition StorageRecoveryReady if its disks are lost"))
+			wait.Do("Select the Node. If its disks are lost, the status offers a recovery within ten minutes"))
 	}
 }
 

@@ -48,9 +48,9 @@ func (d *decision) planLeaving(p placement) {
 		d.do(p, Reinstate)
 		d.report(gateReady.Closedf("The drain of Node %s is being cancelled", p.Node))
 	case m.Name == d.Draining || !m.HadRole:
-		d.report(gateDrained.Closedf("Node %s is leaving pool %s. See condition StorageDrainReady", p.Node, p.pool.Name))
+		d.report(gateDrained.Closedf("Node %s is leaving pool %s", p.Node, p.pool.Name))
 	default:
-		d.report(gateDrainStart.Closedf("The drain of Node %s has not started. See condition StorageDrainReady", p.Node))
+		d.report(gateDrainStart.Closedf("The drain of Node %s has not started", p.Node))
 	}
 }
 
