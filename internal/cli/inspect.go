@@ -55,13 +55,14 @@ Exits with 0 for yes, 2 for no, and 3 if the answer is unknown.`,
 
 func (a *app) auditCommand() *cobra.Command {
 	var skip []string
+	var all bool
 	command := &cobra.Command{
 		Use:     "audit [[TYPE/]CLUSTER]",
 		GroupID: "inspect",
 		Args:    cobra.MaximumNArgs(1),
 		Short:   "Check whether an installation is ready for production",
-		Long: `Check the NATS and Garage clusters and their operators against the production checklist, and print the fix for
-each finding. This lists the streams on the NATS servers, and tries to connect to each without credentials.
+		Long: `Check the NATS and Garage clusters and their operators against the production checklist, and print the worst
+findings with their fixes. This lists the streams on the NATS servers, and tries to connect to each without credentials.
 
 Exits with 2 if a check fails, with 3 if one could not be made, and otherwise with 0, possibly with warnings.`,
 		Example: "  kubectl holdfast audit --all-namespaces --skip alerts -o json",
@@ -70,6 +71,8 @@ Exits with 2 if a check fails, with 3 if one could not be made, and otherwise wi
 			if err != nil {
 				return err
 			}
+
+			result.All = all
 			if result.Count(audit.Failed) > 0 {
 				a.answerNo()
 			} else if result.Count(audit.Unknown) > 0 {
@@ -80,6 +83,7 @@ Exits with 2 if a check fails, with 3 if one could not be made, and otherwise wi
 	}
 
 	command.Flags().BoolVarP(&a.allNamespaces, "all-namespaces", "A", false, "Include all namespaces")
+	command.Flags().BoolVar(&all, "all", false, "Describe every finding, and not only the worst")
 	command.Flags().StringSliceVar(&skip, "skip", nil, "Checks to leave out, such as those that another tool covers")
 	_ = command.RegisterFlagCompletionFunc("skip",
 		cobra.FixedCompletions(audit.Checks(), cobra.ShellCompDirectiveNoFileComp))

@@ -23,13 +23,13 @@ import (
 
 func (a *app) restartCommand() *cobra.Command {
 	return a.operation(&cobra.Command{
-		Use:   "restart [TYPE/]CLUSTER [MEMBER...]",
+		Use:   "restart ([TYPE/]CLUSTER | [CLUSTER/]MEMBER) [MEMBER...]",
 		Args:  cobra.MinimumNArgs(1),
 		Short: "Restart a Garage or NATS cluster, one member at a time",
 		Long: `Request a rolling restart of a Garage or NATS cluster, or of some of its members, and follow it. The operator
 restarts a member only while the others are healthy.`,
 		Example: `  kubectl holdfast restart garage
-  kubectl holdfast restart natscluster/demo demo-1 --yes`,
+  kubectl holdfast restart demo-1 --yes`,
 		ValidArgsFunction: a.complete(clusterThenMembers),
 	}, func(ctx context.Context, s *kube.Session, args []string) (*operate.Request, error) {
 		return operate.Restart(ctx, s, args[0], args[1:])
@@ -39,7 +39,7 @@ restarts a member only while the others are healthy.`,
 func (a *app) drainCommand() *cobra.Command {
 	var options operate.Options
 	command := a.operation(&cobra.Command{
-		Use:   "drain GARAGENODE",
+		Use:   "drain [CLUSTER/]MEMBER",
 		Args:  cobra.ExactArgs(1),
 		Short: "Move all data off a Garage node",
 		Long: `Check that a Garage node can be drained, request the drain, and follow it until the data is verified to be on
@@ -120,7 +120,8 @@ be checked or compared.`,
   kubectl holdfast verify demo --cancel`,
 		ValidArgsFunction: a.complete(clusterNames),
 	}, func(ctx context.Context, s *kube.Session, args []string) (*operate.Request, error) {
-		cluster, err := status.One(ctx, s, args[0])
+		ref, _ := status.Resolve(ctx, s, args[0]) // a member is verified by comparing it with the others
+		cluster, err := status.One(ctx, s, ref)
 		if err != nil {
 			return nil, err
 		}

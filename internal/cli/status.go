@@ -19,13 +19,14 @@ import (
 func (a *app) statusCommand() *cobra.Command {
 	var watch bool
 	command := &cobra.Command{
-		Use:     "status [CLUSTER | TYPE/NAME]",
+		Use:     "status [CLUSTER | MEMBER | TYPE/NAME]",
 		GroupID: "inspect",
 		Args:    cobra.MaximumNArgs(1),
 		Short:   "Show members, health, running operations and the next step",
-		Long: `Show each cluster's members and health, the running operation, what it waits for, and the next command to run.
-Also show the last verified backup. Without an argument, count the streams, buckets and other resources.
-With a cluster, show those of its resources that are not ready. TYPE can also be any other kind of Holdfast.
+		Long: `Show whether each cluster's clients can work and its data is safe, the running operation, and the next command
+to run. Also show the disk use, the largest streams and the last verified backup. Without an argument, count the
+streams, buckets and other resources. With a cluster or one of its members, show those of its resources that are not
+ready. TYPE can also be any other kind of Holdfast.
 
 Exits with 0 if everything is healthy or changing as planned, and with 2 if anything needs you. Exits with 3 if that
 cannot be told yet: something is unhealthy but may still recover, its state is unknown, or nothing was found.`,
@@ -76,6 +77,12 @@ func (a *app) readStatus(ctx context.Context, s *kube.Session, ref string) (stat
 	}
 
 	found, err := status.Read(ctx, s, ref)
+	if err != nil && ref != "" {
+		if cluster, _, notMember := status.FindMember(ctx, s, ref); notMember == nil {
+			found.Clusters = []status.Cluster{*cluster}
+			err = nil
+		}
+	}
 	if err == nil {
 		err = addDetails(ctx, s, &found, ref == "")
 	}

@@ -3,6 +3,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
-	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -39,6 +39,8 @@ const (
 // A Report is the output of the audit command.
 type Report struct {
 	Results []Result `json:"results"`
+	// All makes Print describe every finding, and not only the worst.
+	All bool `json:"-"`
 
 	skip []string
 }
@@ -60,6 +62,8 @@ type check[T any] struct {
 	// verdict applies if there is a problem.
 	verdict Verdict
 	fix     string
+	// specificFix, if set, returns the fix for a problem to which fix does not apply, or "".
+	specificFix func(T, context.Context) string
 }
 
 // Checks returns the names of all checks, sorted.
@@ -153,10 +157,15 @@ func (c check[T]) evaluate(ctx context.Context, subject T) Result {
 	if err != nil {
 		return Result{Verdict: Unknown, Problem: err.Error()}
 	}
-	if problem != "" {
-		return Result{Verdict: c.verdict, Problem: problem, Fix: c.fix}
+	if problem == "" {
+		return Result{Verdict: Passed}
 	}
-	return Result{Verdict: Passed}
+
+	fix := c.fix
+	if c.specificFix != nil {
+		fix = cmp.Or(c.specificFix(subject, ctx), fix)
+	}
+	return Result{Verdict: c.verdict, Problem: problem, Fix: fix}
 }
 
 // when returns the problem if it exists.
@@ -175,29 +184,4 @@ func affecting(problem string, affected []string) string {
 // Count returns the number of results with the verdict.
 func (r *Report) Count(verdict Verdict) int {
 	return lists.Count(r.Results, func(result Result) bool { return result.Verdict == verdict })
-}
-
-// Print writes the findings for people.
-func (r *Report) Print(p *view.Printer) {
-	var heading string
-	for _, result := range r.Results {
-		if result.Problem == "" {
-			continue
-		}
-		if result.Object != heading {
-			heading = result.Object
-			p.Heading(heading)
-		}
-
-		color := view.Yellow
-		if result.Verdict == Failed {
-			color = view.Red
-		}
-		p.Field(color, string(result.Verdict), result.Check+": "+result.Problem)
-		p.Field(view.Plain, "  Fix", result.Fix)
-	}
-
-	p.Heading(fmt.Sprintf("Passed: %d, failed: %d, unknown: %d, warnings: %d, skipped: %d",
-		r.Count(Passed), r.Count(Failed), r.Count(Unknown), r.Count(Warning), r.Count(Skipped)))
-	p.Line("The production checklist has the items that this command cannot check.")
 }

@@ -23,8 +23,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
-// correctOr begins the fix of a check whose problem can name schedules that do not work.
-const correctOr = "Correct the schedule that is named, if there is one. Otherwise "
+// correctSchedule is the fix for a problem that names a schedule which does not work.
+const correctSchedule = "Correct that schedule, and then take a backup."
 
 type schedule = v1alpha1.HoldfastBackupSchedule
 
@@ -122,6 +122,22 @@ func (c cluster) ownSchedules(ctx context.Context) (working []schedule, problems
 	return c.workingSchedules(ctx, func(one *schedule) bool { return c.SourcesIn(ctx, c.session, one) != nil })
 }
 
+func (c cluster) fixOwnSchedules(ctx context.Context) string {
+	_, problems, _ := c.ownSchedules(ctx)
+	return when(problems != "", correctSchedule)
+}
+
+func (c cluster) identitySchedules(ctx context.Context) (working []schedule, problems string, err error) {
+	return c.workingSchedules(ctx, func(one *schedule) bool {
+		return one.Namespace == c.Namespace && one.Spec.Sources.Identities
+	})
+}
+
+func (c cluster) fixIdentitySchedules(ctx context.Context) string {
+	_, problems, _ := c.identitySchedules(ctx)
+	return when(problems != "", correctSchedule)
+}
+
 func (c cluster) backups(ctx context.Context) (string, error) {
 	if nats, isNATS := c.Object.(*natscluster.NatsCluster); isNATS && nats.Spec.JetStream == nil {
 		return "", nil
@@ -134,9 +150,7 @@ func (c cluster) identities(ctx context.Context) (string, error) {
 	if nats, isNATS := c.Object.(*natscluster.NatsCluster); isNATS && nats.Spec.Auth == nil {
 		return "", nil
 	}
-	working, problems, err := c.workingSchedules(ctx, func(one *schedule) bool {
-		return one.Namespace == c.Namespace && one.Spec.Sources.Identities
-	})
+	working, problems, err := c.identitySchedules(ctx)
 	const none = "No schedule backs up the generated keys and credentials of its namespace."
 	return when(len(working) == 0, cmp.Or(problems, none)), err
 }

@@ -35,8 +35,9 @@ var clusterChecks = []check[cluster]{
 		name:    "health",
 		find:    cluster.health,
 		verdict: Failed,
-		fix: "Start the controller if none is running. " +
-			"Otherwise follow the remedies that the plugin's status command prints.",
+		fix:     "Follow the remedies that the plugin's status command prints.",
+
+		specificFix: cluster.fixUnwatched,
 	},
 	{
 		name:    "security-fixes",
@@ -113,14 +114,17 @@ var clusterChecks = []check[cluster]{
 		name:    "backups",
 		find:    cluster.backups,
 		verdict: Failed,
-		fix: correctOr + "give a HoldfastBackupSchedule this source, a schedule, and a destination outside this Kubernetes " +
-			"cluster. Then take a backup.",
+		fix:     "Create a HoldfastBackupSchedule with a destination elsewhere, and take a backup.",
+
+		specificFix: cluster.fixOwnSchedules,
 	},
 	{
 		name:    "identities",
 		find:    cluster.identities,
 		verdict: Warning,
-		fix:     correctOr + "set sources.identities in one, or keep a copy elsewhere.",
+		fix:     "Set sources.identities in a HoldfastBackupSchedule, or keep a copy elsewhere.",
+
+		specificFix: cluster.fixIdentitySchedules,
 	},
 	{
 		name:    "prune",
@@ -147,12 +151,17 @@ func (c cluster) health(ctx context.Context) (string, error) {
 	switch {
 	case unwatched != "":
 		return unwatched, err
-	case c.Health != status.Healthy && c.Health != status.Changing:
+	case c.Operational() != status.Healthy && c.Operational() != status.Changing:
 		return string(c.Health) + ": " + cmp.Or(c.Summary, "no status yet"), err
 	case c.Blocked():
 		return "An operation needs you.", err
 	}
 	return "", err
+}
+
+func (c cluster) fixUnwatched(ctx context.Context) string {
+	unwatched, _ := c.checkWatched(ctx, c.controller, c.Namespace)
+	return when(unwatched != "", "Start that controller.")
 }
 
 func (c cluster) durability(context.Context) (string, error) {

@@ -35,7 +35,9 @@ var garageChecks = []check[garageCluster]{
 		name:    "coverage",
 		find:    garageCluster.coverage,
 		verdict: Warning,
-		fix:     correctOr + "include them in a schedule.",
+		fix:     "Include them in a HoldfastBackupSchedule.",
+
+		specificFix: garageCluster.fixOwnSchedules,
 	},
 	{
 		name:    "network",

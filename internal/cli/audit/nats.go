@@ -71,7 +71,9 @@ var natsChecks = []check[natsCluster]{
 		name:    "coverage",
 		find:    natsCluster.coverage,
 		verdict: Warning,
-		fix:     correctOr + "add a source for each account to a schedule.",
+		fix:     "Add a source for each account to a HoldfastBackupSchedule.",
+
+		specificFix: natsCluster.fixOwnSchedules,
 	},
 	{
 		name:    "authentication",

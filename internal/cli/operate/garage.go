@@ -29,7 +29,7 @@ const minUnscrubbedFactor = 3
 
 // Drain returns the request that moves all data off a Garage node.
 func Drain(ctx context.Context, s *kube.Session, ref string, o Options) (*Request, error) {
-	cluster, member, err := findMember(ctx, s, ref)
+	cluster, member, err := status.FindMember(ctx, s, ref)
 	if err != nil {
 		return nil, err
 	}

@@ -8,9 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"path"
-	"slices"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -140,28 +137,9 @@ type Options struct {
 	Keep []string
 }
 
-// findMember looks up [CLUSTER/]MEMBER.
-func findMember(ctx context.Context, s *kube.Session, ref string) (*status.Cluster, *status.Member, error) {
-	cluster, name := path.Split(strings.TrimPrefix(ref, "garagenode/"))
-	report, err := status.Read(ctx, s, strings.TrimSuffix(cluster, "/"))
-	if err != nil {
-		return nil, nil, err
-	}
-
-	found := slices.DeleteFunc(report.Clusters, func(c status.Cluster) bool { return c.Member(name) == nil })
-	switch {
-	case len(found) == 0:
-		return nil, nil, fmt.Errorf("member %q not found; to list the members, run: kubectl holdfast status -n %s",
-			name, s.Namespace)
-	case len(found) > 1:
-		return nil, nil, fmt.Errorf("%q is ambiguous: use %s/%[1]s or %[3]s/%[1]s", name, found[0].Ref(), found[1].Ref())
-	}
-	return &found[0], found[0].Member(name), nil
-}
-
 // Replace returns the request that moves a NATS server, Garage node or OSD to new storage.
 func Replace(ctx context.Context, s *kube.Session, ref string, o Options) (*Request, error) {
-	cluster, member, err := findMember(ctx, s, ref)
+	cluster, member, err := status.FindMember(ctx, s, ref)
 	if err != nil {
 		return nil, err
 	}

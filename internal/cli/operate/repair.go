@@ -21,7 +21,7 @@ import (
 
 // Repair returns the request that rebuilds the damaged state of a member.
 func Repair(ctx context.Context, s *kube.Session, ref string, o Options) (*Request, error) {
-	cluster, member, err := findMember(ctx, s, ref)
+	cluster, member, err := status.FindMember(ctx, s, ref)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
@@ -27,13 +28,19 @@ const restartedAt = "kubectl.kubernetes.io/restartedAt"
 // minMembers is the size of the smallest cluster that keeps a quorum while one member restarts.
 const minMembers = 3
 
-// Restart returns the request for a rolling restart of the named members, or of all members.
+// Restart returns the request for a rolling restart of the named members, or of all members. ref is their cluster, or
+// the first of them.
 func Restart(ctx context.Context, s *kube.Session, ref string, names []string) (*Request, error) {
+	ref, first := status.Resolve(ctx, s, ref)
+	if first != "" {
+		names = slices.Concat([]string{first}, names)
+	}
 	cluster, err := status.One(ctx, s, ref)
 	if err != nil {
 		return nil, err
 	}
 
+	names = lists.Map(names, func(name string) string { return strings.TrimPrefix(name, cluster.Name+"/") })
 	workloads, err := workloadsOf(ctx, s, cluster, names)
 	if err != nil {
 		return nil, err

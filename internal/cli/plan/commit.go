@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
@@ -213,19 +214,25 @@ func (o overlay) List(ctx context.Context, into client.ObjectList, options ...cl
 		o.commit.addPolicies(policies, filter.Namespace)
 	}
 
-	grants, isGrants := into.(*natsv1beta1.NatsReferenceGrantList)
-	if err != nil || !isGrants {
-		return err
+	switch grants := into.(type) {
+	case *natsv1beta1.NatsReferenceGrantList:
+		grants.Items = withPlanned(o.commit, filter.Namespace, grants.Items)
+	case *garagev1beta1.GarageReferenceGrantList:
+		grants.Items = withPlanned(o.commit, filter.Namespace, grants.Items)
 	}
+	return err
+}
 
-	for _, object := range o.commit.objects {
-		planned, isGrant := object.(*natsv1beta1.NatsReferenceGrant)
-		if !isGrant || planned.Namespace != filter.Namespace {
-			continue
+// withPlanned returns the stored objects of a namespace, with those that the commit adds or replaces.
+func withPlanned[T any, P interface {
+	*T
+	client.Object
+}](c commit, namespace string, stored []T) []T {
+	for _, object := range c.objects {
+		if planned, isSameKind := object.(P); isSameKind && planned.GetNamespace() == namespace {
+			isOld := func(old T) bool { return P(&old).GetName() == planned.GetName() }
+			stored = append(slices.DeleteFunc(stored, isOld), *planned)
 		}
-
-		isOld := func(grant natsv1beta1.NatsReferenceGrant) bool { return grant.Name == planned.Name }
-		grants.Items = append(slices.DeleteFunc(grants.Items, isOld), *planned)
 	}
-	return nil
+	return stored
 }

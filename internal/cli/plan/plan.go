@@ -50,7 +50,13 @@ type Object struct {
 	Steps   preview.Steps `json:"steps"`
 	// Risks states what the object's settings can lose later, such as in a power cut.
 	Risks []string `json:"risks,omitempty"`
+	// Ignored describes the settings that have no effect.
+	Ignored []string `json:"ignored,omitempty"`
+	// Grants has the manifests of the GarageReferenceGrants that the object lacks.
+	Grants string `json:"grants,omitempty"`
 
+	// setsReplicas is true if the manifest itself asks for Garage nodes, which the API server's default would hide.
+	setsReplicas bool
 	// stored is the object before the change, or nil if it is new.
 	stored           client.Object
 	isInNewNamespace bool
@@ -133,6 +139,8 @@ func (p Planner) submit(
 		return nil, err
 	}
 
+	replicas, _, _ := unstructured.NestedInt64(manifest.Object, "spec", "storage", "replicas")
+	object.setsReplicas = replicas > 0
 	err := p.dryRun(ctx, manifest, live)
 	if apierrors.IsNotFound(err) && p.declaresNamespace(object.Namespace) {
 		object.isInNewNamespace = true
@@ -174,6 +182,8 @@ func (p Planner) predict(ctx context.Context, object *Object, accepted client.Ob
 		return fmt.Errorf("%s %s: %w", object.Kind, object.Name, err)
 	}
 
+	p.checkGrants(ctx, object, accepted)
+	object.Ignored = p.ignoredSettings(ctx, object, accepted)
 	if len(object.Steps) == 0 {
 		object.Steps = defaultSteps(*object)
 	}
@@ -337,6 +347,13 @@ func (r *Result) Print(p *view.Printer) {
 		PrintSteps(p, object.Steps)
 		for _, risk := range object.Risks {
 			p.Field(view.Yellow, "Risk", risk+".")
+		}
+		for _, ignored := range object.Ignored {
+			p.Field(view.Yellow, "Ignored", ignored+".")
+		}
+		if object.Grants != "" {
+			p.Field(view.Bold, "Next", "Have the owner of each namespace apply this, or add it to the change:")
+			p.Manifest(object.Grants)
 		}
 	}
 

@@ -13,9 +13,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 )
 
-// nameClusterAccounts applies nameAccounts to the messages of a NatsCluster. Those of an idle one have no keys.
+// nameClusterAccounts applies nameAccounts to the messages of a NatsCluster. An idle one has keys only in the names
+// of its streams.
 func nameClusterAccounts(ctx context.Context, reader client.Reader, c *Cluster) {
-	if !c.Idle() {
+	if !c.Idle() || len(c.Streams) > 0 {
 		nameAccounts(ctx, reader, c.Namespace, c.texts())
 	}
 }
@@ -69,6 +70,9 @@ func (c *Cluster) texts() []*string {
 		for j := range o.Remedies {
 			texts = append(texts, &o.Remedies[j].Description, &o.Remedies[j].Loss)
 		}
+	}
+	for i := range c.Streams {
+		texts = append(texts, &c.Streams[i].Name, &c.Streams[i].Details)
 	}
 	for i := range c.damage {
 		texts = append(texts, &c.damage[i].Message)

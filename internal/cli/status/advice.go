@@ -59,7 +59,7 @@ func (r *Report) waits() (all []common.Waits) {
 func (r *Report) IsInconclusive() bool {
 	for _, c := range r.Clusters {
 		asPlanned := c.Idle() || c.progresses()
-		if !asPlanned || c.Health == Unknown || c.Health == Unavailable {
+		if !asPlanned || slices.Contains([]Health{Starting, Full, Unavailable, Unknown}, c.Health) {
 			return true
 		}
 	}
@@ -141,10 +141,18 @@ func (m Member) hasFailedPod() bool { return m.hasFailed() && m.Pod != nil }
 // advise completes Next. Only the operator decides that the user must act: if the plugin sees a problem, it suggests
 // how to investigate instead of reporting that no action is needed.
 func (c *Cluster) advise() {
-	if len(c.Next) > 0 || len(wait.Remedies(c.Waits)) > 0 || c.Idle() {
+	if len(c.Next) > 0 || len(wait.Remedies(c.Waits)) > 0 {
 		return
 	}
+	if !c.Idle() {
+		c.adviseWhileBusy()
+	} else if c.finding != "" {
+		c.suggest("Check that member's disk, and then verify again", "holdfast", "verify", c.Ref())
+	}
+}
 
+// adviseWhileBusy is advise for a cluster that is changing or unhealthy.
+func (c *Cluster) adviseWhileBusy() {
 	advances := c.advances()
 	grace := lists.Find(c.Waits, func(w common.Wait) bool { return w.Gate == autorecovery.GateGracePeriod.Name })
 	unattended := lists.Filter(c.Members, func(m Member) bool { return m.hasFailed() && !c.isRecovering(m) })

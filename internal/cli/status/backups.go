@@ -14,7 +14,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/api/common"
+	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/cli/backups"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
@@ -37,6 +39,28 @@ type Schedule struct {
 	Warnings   []string              `json:"warnings,omitempty"`
 
 	outdated bool
+	// quiet is true if the cluster that was asked for already shows all that matters.
+	quiet bool
+}
+
+// A Backup is the last verified backup of a cluster's data.
+type Backup struct {
+	// Schedule has the form NAMESPACE/NAME. It is empty if no schedule includes the cluster.
+	Schedule string `json:"schedule,omitempty"`
+	// Run and StartedAt are empty if no backup has been verified.
+	Run       string       `json:"run,omitempty"`
+	StartedAt *metav1.Time `json:"startedAt,omitempty"`
+	// Problem says why there is none.
+	Problem string `json:"problem,omitempty"`
+}
+
+func (b Backup) print(p *view.Printer) {
+	if b.StartedAt == nil {
+		p.Field(view.Yellow, "Backup", b.Problem)
+		return
+	}
+	p.Field(view.Plain, "Backup",
+		fmt.Sprintf("verified %s ago: run %s of schedule %s", view.Age(b.StartedAt.Time), b.Run, b.Schedule))
 }
 
 // A Transfer is a backup or a restore that has not ended, or that still waits for something.
@@ -58,6 +82,8 @@ func (r *Report) AddBackups(ctx context.Context, s *kube.Session, all bool) erro
 		return err
 	}
 
+	r.setBackups(ctx, s, schedules.Items)
+
 	for _, schedule := range schedules.Items {
 		if !all {
 			isSource := func(c Cluster) bool { return c.SourcesIn(ctx, s, &schedule) != nil }
@@ -65,7 +91,9 @@ func (r *Report) AddBackups(ctx context.Context, s *kube.Session, all bool) erro
 				continue
 			}
 		}
-		r.Schedules = append(r.Schedules, describeSchedule(&schedule))
+		described := describeSchedule(&schedule)
+		described.quiet = !all && len(described.Waits)+len(described.Warnings) == 0 && !described.hasOlderCopy()
+		r.Schedules = append(r.Schedules, described)
 	}
 
 	if !all {
@@ -90,6 +118,49 @@ func (r *Report) AddBackups(ctx context.Context, s *kube.Session, all bool) erro
 		r.addTransfer(v1alpha1.KindRestore, &restore, &restore.Status.OperationStatus, "")
 	}
 	return err
+}
+
+// setBackups gives each cluster that stores data its last backup. A schedule can be in another namespace, so local, the
+// schedules of the session's namespace, apply only if the user may not list all.
+func (r *Report) setBackups(ctx context.Context, s *kube.Session, local []v1alpha1.HoldfastBackupSchedule) {
+	none := "none: no HoldfastBackupSchedule includes this cluster"
+	var visible v1alpha1.HoldfastBackupScheduleList
+	if err := s.List(ctx, &visible); err != nil && !meta.IsNoMatchError(err) {
+		visible.Items = local
+		none = "none in " + Scope(s.Namespace)
+	}
+	if slices.Contains(r.Denied, v1alpha1.KindSchedule) {
+		none = "unknown, because RBAC denies access to the schedules"
+	}
+
+	for i := range r.Clusters {
+		c := &r.Clusters[i]
+		if c.Verification != nil {
+			c.Backup.Problem = none
+		}
+		for _, schedule := range visible.Items {
+			c.noteBackups(&schedule, c.SourcesIn(ctx, s, &schedule))
+		}
+	}
+}
+
+// noteBackups records the schedule's newest verified copy from the sources, unless the cluster has a newer one.
+func (c *Cluster) noteBackups(schedule *v1alpha1.HoldfastBackupSchedule, sources []string) {
+	name := client.ObjectKeyFromObject(schedule).String()
+	if len(sources) > 0 && c.Backup.StartedAt == nil {
+		c.Backup = Backup{Schedule: name, Problem: "none: schedule " + name + " has no verified copy of its data yet"}
+	}
+
+	kind := task.Bucket
+	if c.Kind == natscluster.KindNatsCluster {
+		kind = task.Stream
+	}
+	for _, copied := range schedule.Status.Copies {
+		isOwn := copied.Kind == string(kind) && slices.Contains(sources, copied.Source) && copied.StartedAt != nil
+		if isOwn && (c.Backup.StartedAt == nil || c.Backup.StartedAt.Before(copied.StartedAt)) {
+			c.Backup = Backup{Schedule: name, Run: copied.Run, StartedAt: copied.StartedAt}
+		}
+	}
 }
 
 // list leaves the list empty if the kind is not installed or not readable.
@@ -173,6 +244,11 @@ func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {
 	return s
 }
 
+// hasOlderCopy reports whether the last verified run lacks a stream or bucket.
+func (s *Schedule) hasOlderCopy() bool {
+	return s.OldestCopy.Name != "" && s.OldestCopy.Run != s.LastVerified.Name
+}
+
 func (s *Schedule) print(p *view.Printer) {
 	p.Heading(v1alpha1.KindSchedule + " " + s.Namespace + "/" + s.Name)
 	if run := s.LastVerified; run.StartedAt == nil {
@@ -181,7 +257,7 @@ func (s *Schedule) print(p *view.Printer) {
 		p.Field(view.Green, "Last verified", fmt.Sprintf("%s ago: run %s, %s", view.Age(run.StartedAt.Time), run.Name,
 			msgfmt.Size(run.Bytes)))
 	}
-	if c := s.OldestCopy; c.Name != "" && c.Run != s.LastVerified.Name {
+	if c := s.OldestCopy; s.hasOlderCopy() {
 		p.Field(view.Yellow, "Oldest copy", c.Kind+" "+backups.ItemName(c.Item)+": "+backups.Age(c.StartedAt))
 	}
 

@@ -9,15 +9,17 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
 
 // setDamage counts the damaged streams in the summary. Their details are causes, or else printDamage writes them. A
-// suspected stream is only a warning.
+// suspected stream changes only the wording.
 func (c *Cluster) setDamage(nats *v1beta1.NatsCluster) {
 	cluster := nats.Status
-	c.warnOfSuspicions(nats)
+	c.noteSuspicions(nats)
 	c.damage = slices.Clone(cluster.DamagedStreams)
 	agree := condition(cluster.Conditions, v1beta1.ConditionReplicasAgree)
 	if len(cluster.MessageLoss.Disks) > 0 && c.Health == Healthy {
@@ -42,17 +44,34 @@ func (c *Cluster) setDamage(nats *v1beta1.NatsCluster) {
 	default:
 		c.Summary = "a consumer or the meta group is damaged"
 	}
+
+	hasIntact := func(d v1beta1.DamagedStream) bool { return len(d.Intact) > 0 }
+	if !lists.All(c.damage, hasIntact) {
+		c.service = ""
+	} else if len(c.damage) > 0 && agree.Reason != v1beta1.ReasonMessagesLost {
+		c.Summary += ", but intact replicas remain"
+	}
 }
 
-func (c *Cluster) warnOfSuspicions(cluster *v1beta1.NatsCluster) {
+// noteSuspicions puts the suspected streams into the headline. The table of streams has a row for each.
+func (c *Cluster) noteSuspicions(cluster *v1beta1.NatsCluster) {
 	suspected := cluster.Status.SuspectedStreams
-	for _, d := range suspected[:min(len(suspected), maxProblems)] {
-		c.Warnings = append(c.Warnings, "the replicas differ, which may be damage, in "+d.Message)
+	if len(suspected) == 0 {
+		return
 	}
-	if len(suspected) > maxProblems {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("%d more are in status.suspectedStreams", len(suspected)-maxProblems))
+
+	streams := fmt.Sprintf("%d streams", len(suspected))
+	if len(suspected) == 1 {
+		streams = "1 stream"
 	}
-	if len(suspected) > 0 && len(cluster.Status.Waits) == 0 { // anything else comes first
+	hasFullerReplica := func(d v1beta1.DamagedStream) bool { return len(d.Intact) > 0 && !replicas.NeedsChoice(d.Reason) }
+	lacking := lists.FlatMap(suspected, func(d v1beta1.DamagedStream) []string { return d.Damaged })
+	c.finding = "messages of " + streams + " may be missing"
+	if lists.All(suspected, hasFullerReplica) {
+		c.finding = "a replica on " + msgfmt.Names(lists.Unique(lacking)) + " lacks messages of " + streams
+	}
+
+	if len(cluster.Status.Waits) == 0 { // anything else comes first
 		c.Next = append(c.Next, wait.Entries(cluster, damage.SuspicionRemedies(cluster, suspected...))...)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
@@ -69,14 +70,16 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 
 	c.setGarageHealth(cluster)
 	c.noteEmptyServices()
-	if c.Health == Healthy && len(c.Waits) == 0 { // otherwise the cause is already shown
+	factor := render.Factor(cluster)
+	c.noteFull(int(factor-1) / 2)
+	if c.Health == Healthy && len(c.Waits) == 0 && factor > 1 { // otherwise the cause is shown, or there are no replicas
 		c.warnIf(cluster.Status.Conditions, metav1.ConditionFalse, v1beta2.ConditionFullyReplicated)
 		c.warnIf(cluster.Status.Conditions, metav1.ConditionUnknown, v1beta2.ConditionFullyReplicated)
 	}
 
+	c.warnOfPressure(condition(cluster.Status.Conditions, v1beta2.ConditionStoragePressure))
 	c.warnIf(cluster.Status.Conditions, metav1.ConditionTrue, v1beta2.ConditionQuorumAtRisk,
-		v1beta2.ConditionPeerUnreachable, v1beta2.ConditionStoragePressure, v1beta2.ConditionReplicasColocated,
-		v1beta2.ConditionGatewayTombstones)
+		v1beta2.ConditionPeerUnreachable, v1beta2.ConditionReplicasColocated, v1beta2.ConditionGatewayTombstones)
 	if !c.gatewaysAreJoining() {
 		c.warnIf(cluster.Status.Conditions, metav1.ConditionTrue, v1beta2.ConditionGatewayLayoutDegraded)
 	}
@@ -97,7 +100,7 @@ func describeProgress(p v1beta2.Progress, now time.Time) string {
 	case p.State == v1beta2.ProgressNone:
 		return fmt.Sprintf("%d blocks queued; the queue of at least one node is not shrinking", p.RemainingBlocks)
 	case p.State == v1beta2.ProgressDelayed:
-		return fmt.Sprintf("%d blocks queued; waiting for Garage, which has scheduled them for later", p.RemainingBlocks)
+		return fmt.Sprintf("Garage checks the remaining %d blocks by itself after a delay", p.RemainingBlocks)
 	case p.State != v1beta2.ProgressProgressing: // the count includes what clients write, so it is no share of a total
 		return fmt.Sprintf("%d blocks queued; no estimate", p.RemainingBlocks)
 	}
@@ -169,21 +172,46 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 		c.Health = Degraded
 	}
 
-	c.Summary = fmt.Sprintf("%d of %d partitions have quorum",
-		ptr.Deref(health.PartitionsQuorum, 0), ptr.Deref(health.Partitions, 0))
-	replicated := condition(cluster.Status.Conditions, v1beta2.ConditionFullyReplicated).Status
-	if replicated == metav1.ConditionFalse {
-		c.Summary += "; not fully replicated"
-	} else if replicated != metav1.ConditionUnknown && !cluster.IsHandle() {
-		c.Summary += fmt.Sprintf("; replication factor %d", render.Factor(cluster))
+	c.setGarageService(cluster)
+}
+
+// setGarageService says whether clients can work, and how well the data is replicated. status.health must be set.
+func (c *Cluster) setGarageService(cluster *v1beta2.GarageCluster) {
+	all := ptr.Deref(cluster.Status.Health.Partitions, 0)
+	quorate := ptr.Deref(cluster.Status.Health.PartitionsQuorum, 0)
+	if quorate < all || c.Health == Unavailable {
+		c.Summary = fmt.Sprintf("S3 requests fail, because only %d of %d partitions have quorum", quorate, all)
+		return
+	}
+
+	c.service = clientsWork
+	replicated := condition(cluster.Status.Conditions, v1beta2.ConditionFullyReplicated)
+	switch factor := render.Factor(cluster); {
+	case cluster.Spec.ConnectTo != nil:
+		c.Summary = ""
+	case factor == 1:
+		c.Summary = oneReplica
+	case replicated.Reason == v1beta2.ReasonRestoringReplicas:
+		c.Summary = "replicas are being synchronized"
+	case replicated.Status == metav1.ConditionFalse:
+		c.Summary = "not fully replicated"
+	case replicated.Status != metav1.ConditionUnknown:
+		c.Summary = fmt.Sprintf("replication factor %d", factor)
 	}
 }
 
 // noteEmptyServices lowers the health while a client Service has no endpoint, which Garage's own health ignores.
 func (c *Cluster) noteEmptyServices() {
 	gateways := c.waitAt(serving.GateGatewayEndpoint)
+	if gateways != nil && c.service != "" {
+		c.service = "clients cannot connect through the gateways"
+	}
+
 	switch {
 	case c.waitAt(serving.GateEndpoint) != nil:
+		if c.service != "" {
+			c.Summary = "clients cannot connect"
+		}
 		c.Health = Unavailable
 	case gateways == nil || c.Health != Healthy:
 	case gateways.NeedsUser:
@@ -228,9 +256,10 @@ func garageMember(cluster v1beta2.GarageClusterStatus, node *v1beta1.GarageNode)
 	} else if node.Spec.Capacity != nil {
 		member.Capacity = node.Spec.Capacity.String()
 	}
-	if used := ptr.Deref(node.Status.DataPartition, v1beta1.Partition{}).UsedPercent; used != nil {
-		member.Used = fmt.Sprintf("%d%%", *used)
-	}
+	member.UsedPercent = ptr.Deref(node.Status.DataPartition, v1beta1.Partition{}).UsedPercent
+	member.Full = slices.ContainsFunc(cluster.Waits, func(w common.Wait) bool {
+		return w.Reason == v1beta2.ReasonDiskFull && slices.Contains(w.Members, node.Name)
+	})
 
 	switch {
 	case meta.IsStatusConditionTrue(node.Status.Conditions, v1beta1.ConditionDrainPrepared):

@@ -52,13 +52,16 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 		c.Members = append(c.Members, member)
 	}
 
+	c.setStreams(cluster.Status)
 	c.setNATSHealth(conditions, natsServers(cluster.Status))
+	c.setNATSService(cluster)
 	c.noteLostReplicas(cluster.Status.Removals)
 	c.setDamage(cluster)
+	c.noteFull(0 /* tolerated */)
 	c.notePending(cluster.Status.ObservedGeneration)
 	c.Network = condition(conditions, v1beta1.ConditionAccessRestricted).Message
-	c.warnIf(conditions, metav1.ConditionTrue, v1beta1.ConditionStoragePressure, v1beta1.ConditionReplicasColocated,
-		v1beta1.ConditionSettingsIgnored)
+	c.warnOfPressure(condition(conditions, v1beta1.ConditionStoragePressure))
+	c.warnIf(conditions, metav1.ConditionTrue, v1beta1.ConditionReplicasColocated, v1beta1.ConditionSettingsIgnored)
 	c.warnIf(conditions, metav1.ConditionFalse,
 		v1beta1.ConditionGatewaysConnected, v1beta1.ConditionLeafnodesConnected, v1beta1.ConditionMonitoringReady)
 	c.Warnings = append(c.Warnings, risks.OfServers(cluster)...)
@@ -105,6 +108,32 @@ func (c *Cluster) setNATSHealth(conditions []metav1.Condition, servers []v1beta1
 	}
 	if c.repeatsAWait(settled, servers) {
 		c.Summary = ""
+	}
+}
+
+// setNATSService says whether clients can work, and replaces the message of a true Settled condition with plain words.
+// In a supercluster, that message also covers the other members, and stays.
+func (c *Cluster) setNATSService(cluster *v1beta1.NatsCluster) {
+	settled := condition(cluster.Status.Conditions, v1beta1.ConditionSettled)
+	isSettled := settled.Status == metav1.ConditionTrue
+	hasMetaLeader := ptr.Deref(cluster.Status.JetStream, v1beta1.JetStreamStatus{}).MetaLeader != ""
+	canFail := settled.Reason == v1beta1.ReasonGroupsLeaderless || settled.Reason == v1beta1.ReasonWriteFailed
+	data := allCurrent
+	if cluster.Spec.Replicas == 1 {
+		data = oneReplica
+	}
+
+	switch {
+	case cluster.Spec.JetStream == nil && !hasMetaLeader:
+		c.service = "clients can connect"
+		data = ""
+	case slices.ContainsFunc(c.Streams, func(s Stream) bool { return s.Unavailable }):
+		c.service = "some streams are unavailable"
+	case isSettled || (hasMetaLeader && !canFail):
+		c.service = clientsWork
+	}
+	if isSettled && c.Summary != "" && cluster.Spec.Gateway == nil {
+		c.Summary = data
 	}
 }
 
@@ -161,6 +190,11 @@ func natsMember(cluster v1beta1.NatsClusterStatus, server v1beta1.ServerStatus) 
 		Version: server.Version,
 		Problem: server.Message,
 		Zone:    server.Zone,
+		Full:    ptr.Deref(server.Storage.Full, false),
+	}
+	if server.Storage.LimitBytes > 0 {
+		member.UsedPercent = new(server.Storage.UsedPercent)
+		member.LimitBytes = server.Storage.LimitBytes
 	}
 
 	switch server.Name {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -14,8 +15,10 @@ import (
 
 	backupv1alpha1 "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/api/common"
+	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -27,7 +30,11 @@ type Object struct {
 	Name      string `json:"name"`
 	Ready     bool   `json:"ready"`
 	// Message is the cause if the object is not ready.
-	Message    string             `json:"message,omitempty"`
+	Message string `json:"message,omitempty"`
+	// Facts describe the data of a stream, consumer or bucket.
+	Facts []Fact `json:"facts,omitempty"`
+	// Grants has the manifests of the GarageReferenceGrants that the object lacks.
+	Grants     string             `json:"grants,omitempty"`
 	Warning    string             `json:"warning,omitempty"`
 	Origins    []string           `json:"origins,omitempty"`
 	Waits      common.Waits       `json:"waits,omitempty"`
@@ -58,7 +65,11 @@ func ReadObjects(ctx context.Context, s *kube.Session, kind schema.GroupVersionK
 	trusted := trustedAccounts(ctx, s)
 	for _, object := range objects {
 		if kind.Kind != backupv1alpha1.KindSchedule {
-			report.Objects = append(report.Objects, describeObject(object, trusted))
+			described := describeObject(object, trusted)
+			if slices.ContainsFunc(described.Waits, lacksGrant) {
+				described.Grants = missingGrants(ctx, s, &object)
+			}
+			report.Objects = append(report.Objects, described)
 			continue
 		}
 
@@ -84,11 +95,31 @@ func describeObject(object unstructured.Unstructured, trusted accountSet) Object
 		Name:       object.GetName(),
 		Ready:      why == "",
 		Message:    why,
+		Facts:      factsOf(object),
 		Warning:    warningOf(object),
 		Origins:    origins([]unstructured.Unstructured{object}),
 		Waits:      status.Waits,
 		Conditions: status.Conditions,
 	}
+}
+
+func lacksGrant(w common.Wait) bool {
+	return cmp.Or(w.Reason, w.Gate) == garagev1beta1.ReasonReferenceNotPermitted
+}
+
+// missingGrants returns the manifests that a GarageKey or GarageBucket needs, and "" for other kinds. If the user may
+// not read the existing grants, they cover all of its references.
+func missingGrants(ctx context.Context, reader client.Reader, object *unstructured.Unstructured) string {
+	typed, _ := kube.Scheme.New(object.GroupVersionKind())
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, typed); err != nil {
+		return ""
+	}
+
+	references := managed.DeclaredReferences(typed)
+	if denied, err := managed.Denied(ctx, reader, references); err == nil {
+		references = denied
+	}
+	return managed.GrantManifests(references)
 }
 
 func (o *Object) print(p *view.Printer) {
@@ -104,8 +135,16 @@ func (o *Object) print(p *view.Printer) {
 
 	printOperations(p, operationsOf(o.Waits))
 	p.Field(view.Yellow, "Warning", o.Warning)
+	for _, fact := range o.Facts {
+		p.Field(view.Plain, fact.Name, fact.Value)
+	}
 	for _, origin := range o.Origins {
 		p.Field(view.Plain, "Replicates", origin)
+	}
+	if o.Grants != "" {
+		p.Field(view.Bold, "Next", "Have the owner of each namespace apply this:")
+		p.Manifest(o.Grants)
+		return
 	}
 	if len(o.Conditions) == 0 {
 		return

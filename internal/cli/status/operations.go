@@ -23,6 +23,10 @@ type Operation struct {
 	// Done and Total count the members or phases, if the operation has a fixed number.
 	Done  int `json:"done,omitempty"`
 	Total int `json:"total,omitempty"`
+	// Part is the operation that carries out this one at the moment, with its step.
+	Part string `json:"part,omitempty"`
+	// Queued is true if the operation only waits for another one to end.
+	Queued bool `json:"queued,omitempty"`
 	// Causes lists why the step cannot end yet.
 	Causes []string `json:"causes,omitempty"`
 	// Progress has the position of each piece of long work that is advancing.
@@ -31,7 +35,13 @@ type Operation struct {
 	Blocked bool `json:"blocked"`
 	// Remedies are the ways to remove the causes, with the safest first. Only a blocked operation has any.
 	Remedies []common.Remedy `json:"remedies,omitempty"`
+
+	// delegated is true if only other operations can end its causes.
+	delegated bool
 }
+
+// isPlanned reports whether the operation is a change, and not a problem outside any.
+func (o Operation) isPlanned() bool { return o.Name != wait.Health && o.Name != wait.Reconcile }
 
 // operationsOf groups the waits. Those that need the user come first, and those with the same remedies together.
 func operationsOf(waits common.Waits) (all []Operation) {
@@ -44,12 +54,17 @@ func operationsOf(waits common.Waits) (all []Operation) {
 			Total:    int(w.Total),
 			Blocked:  w.NeedsUser,
 			Remedies: wait.Remedies(common.Waits{w}),
+
+			delegated: true,
 		}
 
 		i := slices.IndexFunc(all, func(o Operation) bool { return o.title() == next.title() && o.sharesRemedies(next) })
 		if i < 0 {
 			i = placeFor(next, all)
 			all = slices.Insert(all, i, next)
+		}
+		if _, expires := wait.Due(w); expires || w.NeedsUser {
+			all[i].delegated = false
 		}
 		if cause := wait.Cause(w); !slices.Contains(all[i].Causes, cause) {
 			all[i].Causes = append(all[i].Causes, cause)
@@ -104,7 +119,7 @@ func mentions(operations []Operation, text string) bool {
 // remedies that are the same.
 func printOperations(p *view.Printer, all []Operation) {
 	for i, o := range all {
-		if i == 0 || all[i-1].heading() != o.heading() {
+		if i == 0 || all[i-1].heading() != o.heading() || o.Part != "" {
 			o.printHeading(p)
 		}
 		o.printCauses(p, all[:i])
@@ -124,9 +139,9 @@ func (o Operation) title() string {
 // heading returns the title without a step that the causes name. It is "" for a problem outside any planned change.
 func (o Operation) heading() string {
 	switch {
-	case o.Name == wait.Health || o.Name == wait.Reconcile:
+	case !o.isPlanned():
 		return ""
-	case o.Total == 0 && o.causesNameStep():
+	case o.Queued, o.Total == 0 && o.causesNameStep():
 		return o.Name
 	}
 	return o.title()
@@ -139,10 +154,14 @@ func (o Operation) causesNameStep() bool {
 }
 
 func (o Operation) printHeading(p *view.Printer) {
-	if o.Blocked {
+	switch {
+	case o.Blocked:
 		p.Field(view.Red, "Action needed", o.heading())
-	} else {
+	case o.Queued:
+		p.Field(view.Plain, "Queued", o.heading())
+	default:
 		p.Field(view.Cyan, "Running", o.heading())
+		p.Field(view.Cyan, "Step", o.Part)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -16,7 +17,9 @@ const maxProblems = 5
 
 var healthColors = map[Health]view.Color{
 	Healthy:     view.Green,
+	Starting:    view.Cyan,
 	Changing:    view.Cyan,
+	Full:        view.Red,
 	Degraded:    view.Yellow,
 	Unavailable: view.Red,
 	Unknown:     view.Yellow,
@@ -32,7 +35,9 @@ func (r *Report) Print(p *view.Printer) {
 	}
 
 	for _, schedule := range r.Schedules {
-		schedule.print(p)
+		if !schedule.quiet {
+			schedule.print(p)
+		}
 	}
 	transfers := slices.DeleteFunc(slices.Clone(r.Transfers), r.isToldBySchedule)
 	if len(transfers) > 0 {
@@ -77,12 +82,20 @@ func (r Resources) printProblems(p *view.Printer) {
 		for _, w := range problem.Waits {
 			p.Field(view.Cyan, "Position", describeWork(w))
 		}
-		printRemedies(p, wait.Remedies(problem.Waits))
+		printRemedies(p, remediesOf(problem.Waits))
 	}
 
 	if len(problems) > maxProblems {
 		p.Field(view.Plain, "", fmt.Sprintf("and %d more; -o yaml lists all", len(problems)-maxProblems))
 	}
+}
+
+// remediesOf returns the remedies of a resource. Those for a missing grant do not wait until the problem is overdue.
+func remediesOf(waits common.Waits) []common.Remedy {
+	if denied := lists.Find(waits, lacksGrant); denied != nil && !wait.NeedsUser(waits) {
+		return denied.Remedies
+	}
+	return wait.Remedies(waits)
 }
 
 // mergeProblems states once what several objects have in common. Those that need the user come first.
@@ -125,6 +138,25 @@ func (c *Cluster) print(p *view.Printer) {
 	c.printVerification(p)
 	c.Recovery.printRows(p)
 
+	for _, problem := range mergeProblems(c.problems()) {
+		p.Field(view.Yellow, "Not ready", problem.Name+": "+problem.Message)
+	}
+	for _, warning := range c.Warnings {
+		p.Field(view.Yellow, "Warning", warning)
+	}
+
+	c.PrintNext(p)
+	p.Field(view.Plain, "Help", c.Help)
+	c.Backup.print(p)
+	c.printMembers(p)
+	c.printStreams(p)
+}
+
+func (c *Cluster) printMembers(p *view.Printer) {
+	if len(c.Members) == 0 {
+		return
+	}
+
 	rows := [][]string{{
 		"MEMBER", "READY", "ACTIVITY", "ROLE", "VERSION", "ZONE", "CAPACITY", "DISK USED", "NODE", "BACKLOG", "LAST SCRUB",
 		"LAST SNAPSHOT",
@@ -135,22 +167,22 @@ func (c *Cluster) print(p *view.Printer) {
 			ready = "yes"
 		}
 		rows = append(rows, []string{
-			m.Name, ready, m.Activity, m.Role, m.Version, m.Zone, m.Capacity, m.Used, m.Node, m.Backlog, m.Scrubbed, m.Snapshot,
+			m.Name, ready, m.Activity, m.Role, m.Version, m.Zone, m.Capacity, m.describeDisk(), m.Node, m.Backlog,
+			m.Scrubbed, m.Snapshot,
 		})
 	}
+	p.Line("")
+	p.Table(rows)
+}
 
-	for _, problem := range mergeProblems(c.problems()) {
-		p.Field(view.Yellow, "Not ready", problem.Name+": "+problem.Message)
+func (m Member) describeDisk() string {
+	switch {
+	case m.UsedPercent == nil:
+		return ""
+	case m.LimitBytes == 0:
+		return view.Meter(int(*m.UsedPercent))
 	}
-	for _, warning := range c.Warnings {
-		p.Field(view.Yellow, "Warning", warning)
-	}
-
-	c.PrintNext(p)
-	if len(c.Members) > 0 {
-		p.Line("")
-		p.Table(rows)
-	}
+	return view.Meter(int(*m.UsedPercent)) + " of " + msgfmt.Size(m.LimitBytes)
 }
 
 // problems explains the members that have failed, unless a wait does.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // explainAfter is how long a step may take before the log adds what it waits for.
@@ -52,7 +53,7 @@ func (l *ProgressLog) Print(p *view.Printer, c *Cluster, now time.Time) {
 		key := o.Name + o.Step
 		last := l.entries[key]
 		details := slices.Concat(o.Causes, o.Progress)
-		next := logEntry{title: o.title(), message: strings.Join(details, "\n"), printed: now}
+		next := logEntry{title: o.logTitle(), message: strings.Join(details, "\n"), printed: now}
 		stamp := now.Format(time.TimeOnly)
 		switch {
 		case last.title != next.title:
@@ -72,4 +73,12 @@ func (l *ProgressLog) Print(p *view.Printer, c *Cluster, now time.Time) {
 		l.progress = c.Progress
 		p.Field(view.Cyan, now.Format(time.TimeOnly), c.Progress)
 	}
+}
+
+// logTitle returns the operation with its current step on one line.
+func (o Operation) logTitle() string {
+	if o.Queued {
+		return o.Name + " is queued"
+	}
+	return msgfmt.Because(o.title(), o.Part)
 }

@@ -7,7 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -37,12 +37,15 @@ import (
 // Health is a one-word summary of a cluster.
 type Health string
 
-// Values of Health. Unknown means that the status is missing or may be out of date. Changing means that
-// the only members that are not ready are joining or leaving as planned.
+// Values of Health. Unknown means that the status is missing or may be out of date. Changing means that the only
+// members that are not ready are joining or leaving as planned, and Starting that all of them are new. Full means that
+// a member has no room for writes.
 const (
 	Healthy     Health = "Healthy"
+	Starting    Health = "Starting"
 	Changing    Health = "Changing"
 	Degraded    Health = "Degraded"
+	Full        Health = "Full"
 	Unavailable Health = "Unavailable"
 	Unknown     Health = "Unknown"
 )
@@ -69,6 +72,11 @@ type Cluster struct {
 	Summary   string   `json:"summary"`
 	Endpoint  string   `json:"endpoint,omitempty"`
 	Members   []Member `json:"members"`
+	// Streams has those with a problem, and then the largest. StreamCount counts all.
+	Streams     []Stream `json:"streams,omitempty"`
+	StreamCount int      `json:"streamCount,omitempty"`
+	// Backup describes the last verified backup, or says that there is none.
+	Backup Backup `json:"backup,omitzero"`
 	// Waits are those of the operator. Operations groups them.
 	Waits      common.Waits `json:"waits,omitempty"`
 	Operations []Operation  `json:"operations,omitempty"`
@@ -83,11 +91,19 @@ type Cluster struct {
 	Recovery Recovery `json:"automaticRecovery,omitzero"`
 	// Next is the advice that belongs to no cause. Operations has the remedies.
 	Next []common.Remedy `json:"next,omitempty"`
+	// Help is the address of the page that helps, if the user must act.
+	Help string `json:"help,omitempty"`
 
 	Object client.Object `json:"-"`
 	// Colocated describes the Nodes that can have several replicas of the same data.
 	Colocated string `json:"-"`
 
+	// service says what clients could do at the operator's last observation, or is "" if that is not known.
+	service string
+	// finding describes a replica that lacks data. It changes the wording, but neither an exit code nor a decision.
+	finding string
+	// withoutFinding is the health that the finding has replaced, or "".
+	withoutFinding Health
 	// damage is the damagedStreams of a NatsCluster.
 	damage []natscluster.DamagedStream
 	// takeover is the wait for an unfinished takeover, during which Pods are pending on purpose. It can be nil.
@@ -101,8 +117,11 @@ type Cluster struct {
 // Ref returns the cluster's name as a command-line argument.
 func (c *Cluster) Ref() string { return strings.ToLower(c.Kind) + "/" + c.Name }
 
-// Idle reports whether the cluster is healthy and no operation is running.
-func (c *Cluster) Idle() bool { return c.Health == Healthy && len(c.Operations) == 0 }
+// Operational returns the health without regard to findings that block nothing.
+func (c *Cluster) Operational() Health { return cmp.Or(c.withoutFinding, c.Health) }
+
+// Idle reports whether the cluster is operationally healthy and no operation is running.
+func (c *Cluster) Idle() bool { return c.Operational() == Healthy && len(c.Operations) == 0 }
 
 // IdleSince is like Idle, but ignores the waits for the user that the earlier state already had, and the members
 // that cannot restart on their Node. Those are moved one at a time, and each move reveals the next.
@@ -117,7 +136,7 @@ func (c *Cluster) IdleSince(earlier *Cluster) bool {
 	}
 
 	isDown := func(m Member) bool { return !m.Ready }
-	isKnown := c.Health == Healthy || c.Health == Degraded
+	isKnown := c.Health == Healthy || c.Health == Degraded || c.Health == Full
 	standsStill := c.Blocked() || slices.ContainsFunc(c.Waits, isUnschedulable)
 	asBefore := standsStill && !slices.ContainsFunc(c.Waits, isNew) && !slices.ContainsFunc(c.Members, isDown)
 	hasOnlyOldProblems := isKnown && asBefore && !c.outdated
@@ -147,8 +166,12 @@ type Member struct {
 	Version  string `json:"version,omitempty"`
 	Zone     string `json:"zone,omitempty"`
 	Capacity string `json:"capacity,omitempty"`
-	Used     string `json:"used,omitempty"`
 	Node     string `json:"node,omitempty"`
+	// UsedPercent is the share of its disk that is in use, or nil. For NATS, it is that of LimitBytes.
+	UsedPercent *int32 `json:"usedPercent,omitempty"`
+	LimitBytes  int64  `json:"limitBytes,omitempty"`
+	// Full is true if the member has no room for writes.
+	Full bool `json:"full,omitempty"`
 	// Backlog is what a Garage node may lack, and Scrubbed is the age of its last scrub.
 	Backlog  string `json:"backlog,omitempty"`
 	Scrubbed string `json:"scrubbed,omitempty"`
@@ -249,6 +272,37 @@ func Scope(namespace string) string {
 	return "namespace " + namespace
 }
 
+// Resolve accepts a cluster as [TYPE/]NAME, or one of its members as [CLUSTER/]MEMBER. It returns the reference of the
+// cluster, and the member's name or "". It returns ref unchanged if that names neither.
+func Resolve(ctx context.Context, s *kube.Session, ref string) (cluster, member string) {
+	if _, err := Read(ctx, s, ref); err == nil {
+		return ref, ""
+	}
+	if c, m, err := FindMember(ctx, s, ref); err == nil {
+		return c.Ref(), m.Name
+	}
+	return ref, ""
+}
+
+// FindMember looks up [CLUSTER/]MEMBER.
+func FindMember(ctx context.Context, s *kube.Session, ref string) (*Cluster, *Member, error) {
+	cluster, name := path.Split(strings.TrimPrefix(ref, "garagenode/"))
+	report, err := Read(ctx, s, strings.TrimSuffix(cluster, "/"))
+	if err != nil {
+		return nil, nil, err
+	}
+
+	found := slices.DeleteFunc(report.Clusters, func(c Cluster) bool { return c.Member(name) == nil })
+	switch {
+	case len(found) == 0:
+		return nil, nil, fmt.Errorf("member %q not found; to list the members, run: kubectl holdfast status -n %s",
+			name, s.Namespace)
+	case len(found) > 1:
+		return nil, nil, fmt.Errorf("%q is ambiguous: use %s/%[1]s or %[3]s/%[1]s", name, found[0].Ref(), found[1].Ref())
+	}
+	return &found[0], found[0].Member(name), nil
+}
+
 // One returns the only cluster that matches ref.
 func One(ctx context.Context, s *kube.Session, ref string) (*Cluster, error) {
 	if _, name := SplitRef(ref); name == "" {
@@ -322,52 +376,17 @@ func (c *Cluster) finish() {
 	slices.SortFunc(c.Members, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name)) // 2 before 10
 	})
-	c.Operations = append(c.Operations, operationsOf(c.Waits)...)
+	c.Operations = append(c.Operations, asRequests(operationsOf(c.Waits))...)
 	if !c.outdated && slices.ContainsFunc(c.Waits, isAbandoned) {
 		c.Health = Unknown
 		c.outdated = true
 		c.Warnings = append(c.Warnings, "The operator has stopped updating this status. Check that it is running.")
 	}
-	c.countMembers()
+	c.nameLayoutChange()
+	c.setHeadline()
 	c.advise()
+	c.Help = c.helpPage()
 }
-
-// countMembers adds the ready members to the summary and the health. A planned absence is not a missing member.
-func (c *Cluster) countMembers() {
-	var ready, missing int
-	var parts []string
-	planned := map[string]int{}
-	for _, m := range c.Members {
-		switch {
-		case m.Ready:
-			ready++
-		case m.planned && !isStuck(m.Pod):
-			planned[m.Activity]++
-		default:
-			missing++
-		}
-	}
-
-	if ready+missing > 0 {
-		parts = append(parts, fmt.Sprintf("%d of %d ready", ready, ready+missing))
-	}
-	for _, activity := range slices.Sorted(maps.Keys(planned)) {
-		parts = append(parts, fmt.Sprintf("%d %s", planned[activity], strings.ToLower(activity)))
-	}
-	c.Summary = strings.Trim(strings.Join(parts, ", ")+"; "+c.Summary, "; ")
-
-	switch {
-	case c.Health != Healthy && c.Health != Changing:
-		// Counting the members does not change a worse or unknown health.
-	case missing > 0:
-		c.Health = Degraded
-	case slices.ContainsFunc(c.Members, isAbsent):
-		c.Health = Changing
-	}
-}
-
-// isAbsent reports whether a member is not ready for another reason than a drain, during which it still serves.
-func isAbsent(m Member) bool { return !m.Ready && m.Activity != Draining && m.Activity != Drained }
 
 // notePending reports a spec change that the status does not describe yet.
 func (c *Cluster) notePending(observedGeneration int64) {
@@ -384,6 +403,14 @@ func (c *Cluster) warnIf(conditions []metav1.Condition, status metav1.ConditionS
 		if found := condition(conditions, kind); found.Status == status {
 			c.Warnings = append(c.Warnings, found.Message)
 		}
+	}
+}
+
+// warnOfPressure adds the message of a StoragePressure condition, unless a wait has the same reason.
+func (c *Cluster) warnOfPressure(pressure metav1.Condition) {
+	isStated := slices.ContainsFunc(c.Waits, func(w common.Wait) bool { return w.Reason == pressure.Reason })
+	if pressure.Status == metav1.ConditionTrue && !isStated {
+		c.Warnings = append(c.Warnings, pressure.Message)
 	}
 }
 

@@ -70,7 +70,8 @@ func settledNATS(t *testing.T, readyReason string, states ...string) []client.Ob
 func TestSummaryDoesNotContradictTheHealth(t *testing.T) {
 	expectStatus(t, "nats", settledNATS(t, nats.ReasonQuorumUnavailable, down, down, down), "Unavailable", "!current")
 	expectStatus(t, "nats", settledNATS(t, "Any", up, up, crashing), "Degraded 2 of 3 ready", "!current")
-	expectStatus(t, "nats", settledNATS(t, "Any", up, up, up), "Healthy 3 of 3 ready; all are current")
+	expectStatus(t, "nats", settledNATS(t, "Any", up, up, up),
+		"Healthy 3 of 3 ready; clients can read and write; all replicas are current")
 }
 
 func TestRemovedServerDoesNotDegradeTheCluster(t *testing.T) {
@@ -99,7 +100,7 @@ func TestFlagsPrecedeTheCommandInAPod(t *testing.T) {
 		t.Fatal(err)
 	}
 	report.AddFlags("--context", "my lab")
-	expectText(t, report, "Run: kubectl exec a --context 'my lab' -- ls Or: ceph -s MEMBER")
+	expectText(t, report, "Run: kubectl exec a --context 'my lab' -- ls Or: ceph -s Help")
 }
 
 func TestEachCommandFollowsItsCauses(t *testing.T) {
@@ -112,7 +113,7 @@ func TestEachCommandFollowsItsCauses(t *testing.T) {
 
 	expectStatus(t, "nats", natsIn(t, "", wait.Publish(nil, nil, time.Now(), damage, nil), "", up, up, up),
 		"Action needed Damage Cause stream a is corrupt Cause stream c is corrupt Next Rebuild: repair demo-0 "+
-			"Cause stream b is corrupt Next Rebuild: repair demo-1 MEMBER")
+			"Cause stream b is corrupt Next Rebuild: repair demo-1 Help")
 }
 
 func TestHeadingKeepsAStepThatNoCauseNames(t *testing.T) {

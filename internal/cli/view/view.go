@@ -116,6 +116,13 @@ func (p *Printer) Command(command string) {
 	}
 }
 
+// Manifest writes YAML without indentation, so that it can be pasted. It writes nothing if the text is empty.
+func (p *Printer) Manifest(text string) {
+	if text != "" {
+		p.Line("\n" + strings.TrimSuffix(text, "\n"))
+	}
+}
+
 // Table writes a header and rows. It omits empty columns.
 func (p *Printer) Table(rows [][]string) {
 	table := tabwriter.NewWriter(p.out, 0, 0, 3, ' ', 0)
@@ -141,8 +148,18 @@ func Printable(text string) string {
 // Bar returns a progress bar with its numbers. total must be positive.
 func Bar(done, total int) string {
 	const width = 12
-	filled := min(max(width*done/total, 0), width)
-	return fmt.Sprintf("[%s%s] %d/%d", strings.Repeat("#", filled), strings.Repeat("-", width-filled), done, total)
+	return fmt.Sprintf("%s %d/%d", bar(width*done/total, width), done, total)
+}
+
+// Meter returns a bar with a percentage.
+func Meter(percent int) string {
+	const width = 10
+	return fmt.Sprintf("%s %d%%", bar(width*percent/100, width), percent)
+}
+
+func bar(filled, width int) string {
+	filled = min(max(filled, 0), width)
+	return "[" + strings.Repeat("#", filled) + strings.Repeat("-", width-filled) + "]"
 }
 
 // Age returns the time since t as kubectl prints it, or "" for the zero time.

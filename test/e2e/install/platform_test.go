@@ -81,7 +81,7 @@ func (p platform) expectStartOnOneNode(t *testing.T) {
 	run(t, "kubectl", "apply", "--filename=config/rbac/kubectl-holdfast.yaml")
 	run(t, "kubectl", "create", "clusterrolebinding", "auditor", "--clusterrole=kubectl-holdfast", "--user=auditor")
 	audit := func() string {
-		out, _ := plugin(t.Context(), "audit", "-n", namespace, "--as=auditor").CombinedOutput() // other checks fail
+		out, _ := plugin(t.Context(), "audit", "--all", "-n", namespace, "--as=auditor").CombinedOutput() // others fail
 		return strings.Join(strings.Fields(string(out)), " ")
 	}
 	g := gomega.NewWithT(t)

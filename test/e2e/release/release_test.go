@@ -136,7 +136,7 @@ func TestAuditFailsTheQuickstartAndPassesProduction(t *testing.T) {
 	g.Expect(mistyped.ProcessState.ExitCode()).To(gomega.Equal(3))
 
 	f.kubectl("apply -f testdata/handle.yaml")
-	out, _ = plugin(f.Context(), "audit", "objects").Output()
+	out, _ = plugin(f.Context(), "audit", "objects", "--all").Output()
 	g.Expect(string(out)).To(gomega.ContainSubstring("No working schedule has a verified copy of: indirect."))
 
 	f.Must(f.Uninstall(f.Context(), framework.Garage()))

@@ -23,6 +23,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
@@ -247,7 +248,7 @@ func TestDroppedFirstBlockWarnsAndIsRepairedOnRequest(t *testing.T) {
 	l.Expect(d.Message).To(gomega.ContainSubstring("demo-1 had 482 messages (sequences 419 to 900)"))
 	l.Expect(l.allowedEvictions()).To(gomega.Equal(1))
 	l.Expect(l.plugin("status demo")).
-		To(gomega.MatchRegexp(`(?s)^exit 0.*Healthy.*Warning.*holdfast repair demo/demo-1.*accept-difference=` + d.ID))
+		To(gomega.MatchRegexp(`(?s)^exit 0.*Degraded.*holdfast repair demo/demo-1.*accept-difference=` + d.ID))
 
 	t.Log("A fuller replica leads, the rollout finishes, and nothing is repaired automatically.")
 	l.use(func(js jetstream.JetStream) error {
@@ -265,6 +266,45 @@ func TestDroppedFirstBlockWarnsAndIsRepairedOnRequest(t *testing.T) {
 	l.Expect(l.plugin("repair demo/demo-1 --yes --wait=false --accept-loss=demo")).To(gomega.HavePrefix("exit 0"))
 	l.repairThroughCrashes(options, func(*v1beta1.NatsCluster) {})
 	l.expectRepaired(900)
+}
+
+func TestMissingMessagesAreTheHeadlineAndTheirRepairDiscardsNothing(t *testing.T) {
+	l := startDisksUnder(t, 0, "", scrubbing)
+	buckets := []string{"carts", "prices", "users"}
+	l.use(func(js jetstream.JetStream) error {
+		for _, name := range buckets { // a limit per subject can explain a gap, so that nothing proves the damage
+			l.ok(realnats.CreateStream(t.Context(), js,
+				jetstream.StreamConfig{Name: name, Replicas: 3, MaxMsgsPerSubject: 1_000_000}))
+			l.Must(realnats.Publish(t.Context(), js, name, 1, 900))
+		}
+		return nil
+	})
+
+	for _, name := range buckets {
+		l.dropBlock("demo-1", name, 2)
+	}
+	l.Expect(l.plugin("verify demo --yes")).To(gomega.HavePrefix("exit 2"))
+	l.until("demo", "examined", func(c *v1beta1.NatsCluster) bool {
+		isExamined := func(d v1beta1.DamagedStream) bool { return d.Examination != "" }
+		return lists.Count(c.Status.SuspectedStreams, isExamined) == len(buckets) && len(c.Status.Waits) == 0
+	})
+
+	report := l.plugin("status demo")
+	t.Log(report)
+	l.Expect(report).To(gomega.MatchRegexp(`^exit 0.*\n  Degraded .* a replica on demo-1 lacks messages of 3 streams`))
+	for _, name := range buckets {
+		l.Expect(report).To(gomega.MatchRegexp(`\n  ` + name + ` .* on demo-1\n`))
+	}
+
+	repair := l.plugin("repair demo/demo-1 --yes --timeout=4m")
+	t.Log(repair)
+	l.Expect(repair).To(gomega.And(gomega.HavePrefix("exit 0"), gomega.Not(gomega.ContainSubstring("LOSS"))))
+	l.use(func(js jetstream.JetStream) error {
+		for _, name := range buckets {
+			l.Must(realnats.ReadReplicas(t.Context(), js, name, 900, trio...))
+		}
+		return nil
+	})
 }
 
 func TestOnlyFullerReplicaOfABucketIsNotReplacedWithoutConsent(t *testing.T) {

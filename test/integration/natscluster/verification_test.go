@@ -14,6 +14,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -300,9 +301,26 @@ func TestServersGainTheSidecarAtTheirNextRestart(t *testing.T) {
 	l.ok(nil, l.Client.Status().Update(t.Context(), pod))
 	l.Eventually(func() []string { return l.stops(from) }).Should(gomega.HaveLen(4))
 	l.untilSteady("demo")
+	l.Eventually(l.plugin).WithArguments("status demo").Should(gomega.ContainSubstring("spec.verification on demo-1"))
 
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Verification.Enabled = new(false) })
 	l.Eventually(func() []string { return l.stops(from) }).Should(gomega.HaveLen(6))
 	l.untilSteady("demo")
 	expect("")
+}
+
+func TestQuotaOfPodsCostsNoSidecar(t *testing.T) {
+	l := startDisksUnder(t, 20, "", scrubbing)
+	generation := env.Get(l, "demo-1", &appsv1.StatefulSet{}).Generation
+
+	lift := l.RefusePod("demo-1")
+	l.AwaitRefusal(v1beta1.KindNatsCluster, "demo")
+	report := l.plugin("status demo")
+	t.Log(report)
+	l.Expect(report).NotTo(gomega.ContainSubstring("RollingRestart"))
+
+	lift()
+	l.untilSteady("demo")
+	l.Expect(env.Get(l, "demo-1", &appsv1.StatefulSet{}).Generation).To(gomega.Equal(generation))
+	l.Expect(l.plugin("verify demo --yes --timeout=2m")).To(gomega.HavePrefix("exit 0"))
 }

@@ -110,7 +110,7 @@ func TestInspectsAndExportsNATS(t *testing.T) {
 	f.ok(js.CreateObjectStore(ctx, jetstream.ObjectStoreConfig{Bucket: "files"}))
 	f.ok(js.Publish(ctx, "NEW_ORDERS", nil))
 
-	f.await("status", 0, "Healthy 1 of 1 ready", "demo-0 yes "+realnats.Version()+" "+f.node(0))
+	f.await("status", 0, "Healthy 1 of 1 ready", "demo-0 yes "+realnats.Version(), "% of 768.0 MiB "+f.node(0))
 	f.expect("version", 0, "nats-cluster-controller")
 	f.expect("__complete restart demo d", 0, "demo-0")
 	f.expect("restart demo <<< n", cli.ExitNo, "requests can fail", "not confirmed")

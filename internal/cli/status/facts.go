@@ -1,0 +1,115 @@
+package status
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/ptr"
+
+	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+// A Fact is one labelled line about an object's data.
+type Fact struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
+}
+
+// factsOf returns what the status of a stream, consumer or bucket says about its data.
+func factsOf(object unstructured.Unstructured) []Fact {
+	var facts []Fact
+	switch {
+	case object.GetKind() == garagev1beta1.KindGarageBucket:
+		facts = bucketFacts(object)
+	case object.GroupVersionKind().Group == natsjetstream.GroupVersion.Group:
+		facts = streamFacts(object)
+	}
+	return lists.Filter(facts, func(f Fact) bool { return f.Value != "" })
+}
+
+func bucketFacts(object unstructured.Unstructured) []Fact {
+	var bucket garagev1beta1.GarageBucket
+	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &bucket) // validated by the CRD
+	usage := bucket.Status.QuotaUsage
+	if usage == nil {
+		return nil
+	}
+
+	return []Fact{
+		{Name: "Objects", Value: withLimit(ptr.Deref(usage.ObjectCount, 0), ptr.Deref(usage.ObjectLimit, 0), number)},
+		{Name: "Size", Value: withLimit(ptr.Deref(usage.SizeBytes, 0), ptr.Deref(usage.SizeLimit, 0), msgfmt.Size)},
+		{Name: "Keys", Value: msgfmt.Names(lists.Map(bucket.Status.Keys, describeKey))},
+		{Name: "Website", Value: bucket.Status.WebsiteURL},
+	}
+}
+
+func describeKey(key garagev1beta1.BucketKey) string {
+	if key.Name == "" {
+		return key.KeyID
+	}
+	return key.Name
+}
+
+// limitedStream has the fields that the JetStream kinds share.
+type limitedStream struct {
+	Spec struct {
+		MaxMsgs  int64             `json:"maxMsgs"`
+		MaxBytes resource.Quantity `json:"maxBytes"`
+	} `json:"spec"`
+	Status struct {
+		Server natsjetstream.ServerStatus `json:"server"`
+	} `json:"status"`
+}
+
+func streamFacts(object unstructured.Unstructured) (facts []Fact) {
+	var stream limitedStream
+	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &stream) // validated by the CRD
+	server := stream.Status.Server
+	if server.Created == "" {
+		return nil
+	}
+
+	if object.GetKind() != natsjetstream.KindNatsConsumer {
+		size := ptr.Deref(server.Bytes, resource.Quantity{})
+		facts = []Fact{
+			{Name: "Messages", Value: withLimit(server.Messages, stream.Spec.MaxMsgs, number)},
+			{Name: "Size", Value: withLimit(size.Value(), stream.Spec.MaxBytes.Value(), msgfmt.Size)},
+		}
+	}
+
+	var replicas []string
+	if server.Leader != "" {
+		replicas = append(replicas, server.Leader+" (leader)")
+	}
+	replicas = append(replicas, lists.Map(server.Replicas, describeFollower)...)
+	return append(facts, Fact{Name: "Replicas", Value: strings.Join(replicas, ", ")})
+}
+
+func describeFollower(follower natsjetstream.ReplicaStatus) string {
+	switch {
+	case ptr.Deref(follower.Current, false):
+		return follower.Name + " (current)"
+	case follower.Lag > 0:
+		return fmt.Sprintf("%s (behind by %d)", follower.Name, follower.Lag)
+	}
+	return follower.Name + " (offline or behind)"
+}
+
+func number(n int64) string { return strconv.FormatInt(n, 10) }
+
+// withLimit formats an amount, and adds a bar if it has a positive limit.
+func withLimit(amount, limit int64, format func(int64) string) string {
+	if limit <= 0 {
+		return format(amount)
+	}
+	percent := int(100 * float64(amount) / float64(limit))
+	return fmt.Sprintf("%s of %s %s", format(amount), format(limit), view.Meter(percent))
+}
