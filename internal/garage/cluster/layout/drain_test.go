@@ -129,8 +129,8 @@ func TestRoleThatIsHeldBackNamesTheWayOut(t *testing.T) {
 	if !closed.Blocks() {
 		t.Errorf("closed.Blocks() = false, want true; closed = %+v", closed)
 	}
-	if !strings.Contains(closed.Cause, "StorageRecoveryReady") {
-		t.Errorf(`closed.Cause = %q, want it to contain "StorageRecoveryReady"`, closed.Cause)
+	if !strings.Contains(closed.Cause, "offers a recovery") {
+		t.Errorf(`closed.Cause = %q, want it to contain "offers a recovery"`, closed.Cause)
 	}
 }
 

@@ -165,8 +165,7 @@ func (r Report) layoutWaits() []wait.Wait {
 // That is an outage, which healthWaits reports.
 func (r Report) onlyLacksAnswers(waits []wait.Wait) bool {
 	_, responds := r.view()
-	return !responds && r.Cluster.Status.HasLayout() && r.Layout.Journal == nil &&
-		len(layout.Only(waits, layout.GateAnswers)) == len(waits)
+	return !responds && r.Cluster.Status.HasLayout() && len(layout.Only(waits, layout.GateAnswers)) == len(waits)
 }
 
 func (r Report) lostNodeHint() string { return wait.Describe(r.checkRemovedNodes()) }

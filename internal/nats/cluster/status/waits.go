@@ -84,7 +84,7 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 	if r.Settled.Settled && !wait.Has(changes, observe.GateQuorum) { // otherwise the cluster's own servers come first
 		waits = append(waits, of(opHealth, r.snapshot().Quorum().Check(r.snapshot().Known().Names()...))...)
 	}
-	if len(r.Expansion.InProgress) == 0 { // otherwise the user has already acted
+	if len(r.Expansion.InProgress)+len(r.Reload.Pending()) == 0 { // otherwise the limit may be about to rise
 		waits = append(waits, of(opHealth, storage.CheckRoom(r.snapshot().Known(), r.Settled))...)
 	}
 	waits = append(waits, of(opHealth, refusals(r)...)...)
