@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -114,6 +115,12 @@ func (p Planner) Plan(ctx context.Context, manifests []*unstructured.Unstructure
 	for _, predict := range slices.Concat(first, consumers) {
 		if err := predict(); err != nil {
 			return nil, err
+		}
+	}
+
+	for i, manifest := range manifests {
+		if manifest.GroupVersionKind() == networkingv1.SchemeGroupVersion.WithKind("NetworkPolicy") {
+			p.previewPolicy(ctx, &objects[i])
 		}
 	}
 	return objects, nil

@@ -130,8 +130,8 @@ func (c *Cluster) print(p *view.Printer) {
 	p.Field(healthColors[c.Health], string(c.Health), cmp.Or(c.Summary, "no status yet"))
 	if c.Idle() {
 		p.Field(view.Plain, "Endpoint", c.Endpoint)
-		p.Field(view.Plain, "Network", c.Network)
 	}
+	p.Field(view.Plain, "Network", c.Network)
 	printOperations(p, c.Operations)
 	p.Field(view.Cyan, "Progress", c.Progress)
 	c.printDamage(p)

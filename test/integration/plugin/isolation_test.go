@@ -68,6 +68,7 @@ func TestNatsClusterNeverWidensIsolation(t *testing.T) {
 	f.Expect(f.expect("plan -f "+f.file(text), 0).String()).NotTo(gomega.ContainSubstring("clientsFrom"))
 
 	t.Log("The default-deny comes later, while the cluster is suspended")
+	f.expect("plan -f "+f.file(defaultDeny), 0, closed...)
 	f.Must(f.apply(with("maintenance: {suspended: true}")))
 	f.Eventually(func() []metav1.Condition { return env.Get(f, "demo", &natscluster.NatsCluster{}).Status.Conditions }).
 		Should(gomega.ContainElement(gomega.HaveField("Type", natscluster.ConditionSuspended)))
