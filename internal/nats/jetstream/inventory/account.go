@@ -13,23 +13,28 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
-// Account observes the connected account's groups in one NATS cluster. It finds only servers that store one of them.
-func Account(ctx context.Context, send jsapi.Transport, cluster string) (*Snapshot, error) {
+// AccountOfUser asks the server for the account of the connected user.
+func AccountOfUser(ctx context.Context, send jsapi.Transport) (string, error) {
 	var user struct {
 		Data struct {
 			Account string `json:"account"`
 		} `json:"data"`
 	}
 	if err := send.Request(ctx, "$SYS.REQ.USER.INFO", nil, &user); err != nil {
-		return nil, err
+		return "", err
 	}
 
 	if user.Data.Account == "" {
-		return nil, errors.New("the server did not report the user's account")
+		return "", errors.New("the server did not report the user's account")
 	}
+	return user.Data.Account, nil
+}
 
+// Account observes the groups of the connected account, which has the given name, in one NATS cluster. It finds only
+// servers that store one of them.
+func Account(ctx context.Context, send jsapi.Transport, cluster, name string) (*Snapshot, error) {
 	s := newSnapshot()
-	account := monitorapi.Account{ID: user.Data.Account, Name: user.Data.Account}
+	account := monitorapi.Account{ID: name, Name: name}
 	verdict, err := settled.CheckAccount(ctx, func() (monitorapi.Account, error) {
 		var err error
 		account.Streams, s.Missing, err = listStreams(ctx, send, cluster)

@@ -41,7 +41,8 @@ func FuzzSurveys(f *testing.F) {
 				_ = system().CheckLoaded(ctx, snapshot.Servers, "")
 			}
 			_, _ = system().Supercluster(ctx)
-			_, _ = Account(ctx, system().Send, "c")
+			_, _ = AccountOfUser(ctx, system().Send)
+			_, _ = Account(ctx, system().Send, "c", "a")
 		})
 	})
 }

@@ -1,8 +1,12 @@
 package mover
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nats.go"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
@@ -70,8 +74,13 @@ func (a *accountScope) observe(ctx context.Context, movers neighbors) (snapshot 
 		return nil, err
 	}
 
+	account, err := a.account(ctx)
+	if err != nil {
+		return nil, err
+	}
+
 	cluster := a.conn.ConnectedClusterName()
-	snapshot, err = inventory.Account(ctx, a.send, cluster)
+	snapshot, err = inventory.Account(ctx, a.send, cluster, account)
 	if err != nil {
 		return nil, err
 	}
@@ -82,6 +91,35 @@ func (a *accountScope) observe(ctx context.Context, movers neighbors) (snapshot 
 		return nil, a.duplicateOf(first)
 	}
 	return snapshot, nil
+}
+
+// account identifies the account of the connection. A user who is confined to the JetStream API may not ask the server.
+// The account then comes from the user's JWT, and without one the NatsConnection stands for it.
+func (a *accountScope) account(ctx context.Context) (string, error) {
+	if a.confined != a.conn {
+		account, err := inventory.AccountOfUser(ctx, a.send)
+		if !errors.Is(err, nats.ErrPermissionViolation) {
+			return account, err
+		}
+		a.confined = a.conn
+	}
+	return cmp.Or(accountInJWT(a.conn.Opts), "(NatsConnection "+a.self.Spec.ConnectionRef.Name+")"), nil
+}
+
+// accountInJWT returns the account that has issued the user's JWT, or "".
+func accountInJWT(options nats.Options) string {
+	if options.UserJWT == nil {
+		return ""
+	}
+	token, _ := options.UserJWT() // decoding fails without one
+	user, err := jwt.DecodeUserClaims(token)
+	if err != nil {
+		return ""
+	}
+	if user.Pub.Deny.Contains(">") { // the sentinel of an auth callout, which places the client in another account
+		return ""
+	}
+	return cmp.Or(user.IssuerAccount, user.Issuer)
 }
 
 func (a *accountScope) assess(_ context.Context, snapshot *inventory.Snapshot, movers neighbors) (yieldTo string) {

@@ -122,6 +122,8 @@ type history struct {
 	maxServers int
 	// exports has the time at which each account was found to have the jetstream-stepdown export.
 	exports map[string]time.Time
+	// confined is the connection whose user was not permitted to ask for its account. Each refusal takes a timeout.
+	confined *nats.Conn
 }
 
 type refusal struct {
