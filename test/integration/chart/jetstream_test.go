@@ -48,7 +48,7 @@ func jetStreamChart() chart {
 	c.watching = func(in *installation, one, other, _ string) {
 		stream := newStream(one, "denied")
 		stream.Spec.ConnectionRef.Namespace = other
-		in.expectCondition(stream, v1beta1.ConditionReferencesResolved, v1beta1.ReasonReferenceNotPermitted, "Grant")
+		in.expectCondition(stream, v1beta1.ConditionReferencesResolved, v1beta1.ReasonNoGrant, "Grant")
 	}
 	return c
 }

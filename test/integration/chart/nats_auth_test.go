@@ -30,7 +30,7 @@ func natsAuthChart() chart {
 		metric:      `nats_operator_condition{kind="NatsOperator",name="one"`,
 		everywhere: func(in *installation) {
 			denied := newNatsOperator(in.env.Namespace(in.TB), "denied", in.namespace)
-			in.expectCondition(denied, v1beta1.ConditionReferencesResolved, v1beta1.ReasonReferenceNotPermitted, "Grant")
+			in.expectCondition(denied, v1beta1.ConditionReferencesResolved, v1beta1.ReasonNoGrant, "Grant")
 		},
 		watching: func(in *installation, one, _, elsewhere string) {
 			in.expectReasons(newNatsOperator(one, "unwatched", elsewhere), v1beta1.ReasonReconcileFailed)

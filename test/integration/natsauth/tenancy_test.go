@@ -36,7 +36,7 @@ func TestWithdrawingAGrantRevokesAccess(t *testing.T) {
 
 		stranger.Create(userKind, "app", l.accountRef("orders"), "publicKey: "+key)
 		stranger.awaitReady(userKind, "app", v1beta1.ReasonReferenceNotPermitted)
-		stranger.Await(userKind, "app", v1beta1.ConditionReferencesResolved, v1beta1.ReasonReferenceNotPermitted)
+		stranger.Await(userKind, "app", v1beta1.ConditionReferencesResolved, v1beta1.ReasonNoGrant)
 		l.Expect(stranger.user("app").JWT).To(gomega.BeEmpty())
 		stranger.removeAndWait(userKind, "app")
 		l.Must(conn.Flush())
@@ -97,7 +97,7 @@ func TestWithdrawingAGrantRevokesAccess(t *testing.T) {
 		l.awaitReply(conn, "api", "served")
 
 		l.Delete(grantKind, "imports")
-		team.Await(accountKind, "caller", v1beta1.ConditionReferencesResolved, v1beta1.ReasonReferenceNotPermitted)
+		team.Await(accountKind, "caller", v1beta1.ConditionReferencesResolved, v1beta1.ReasonNoGrant)
 		l.awaitReply(conn, "api", "no responders")
 	})
 

@@ -189,7 +189,7 @@ func shareConnection(t *testing.T) (f *fixture, connection, grant object, ref st
 }
 
 func TestWithdrawnGrantRevokesAccess(t *testing.T) {
-	const denied = "ReferencesResolved=False/ReferenceNotPermitted"
+	const denied = "ReferencesResolved=False/NoGrant"
 	f, _, grant, ref := shareConnection(t)
 	stream := f.createSynced("Stream", "s", ref+", deletionPolicy: Delete")
 	f.await(f.create("KeyValue", "kv", ref), denied)

@@ -106,6 +106,8 @@ const (
 	ReasonResolved = "Resolved"
 	// ReasonAllImportsResolved means that the NatsOperator and every import are resolved.
 	ReasonAllImportsResolved = "AllImportsResolved"
+	// ReasonNoGrant means that no NatsReferenceGrant allows a reference.
+	ReasonNoGrant = "NoGrant"
 )
 
 // Reasons of Distributed and RevocationsUnrecovered.

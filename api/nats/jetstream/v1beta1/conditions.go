@@ -57,6 +57,9 @@ const (
 	ConditionProgressing        = "Progressing"
 )
 
+// ReasonNoGrant is the reason of the ReferencesResolved condition.
+const ReasonNoGrant = "NoGrant"
+
 // Reasons of the Ready condition.
 const (
 	ReasonSynced   = "Synced"

@@ -362,7 +362,7 @@ func (a *accountRun) resolveImports(ctx context.Context, activate bool) (account
 	reason := v1beta1.ReasonAllImportsResolved
 	message := ""
 	if imports.Denied {
-		reason, message = v1beta1.ReasonReferenceNotPermitted, imports.Omitted.Error()
+		reason, message = v1beta1.ReasonNoGrant, imports.Omitted.Error()
 	} else if imports.Omitted != nil {
 		reason, message = v1beta1.ReasonImportsUnresolved, imports.Omitted.Error()
 	}

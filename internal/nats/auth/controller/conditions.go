@@ -70,7 +70,7 @@ func copyCondition(s *resource.Session, conditionType string, from metav1.Condit
 func setReferences(s *resource.Session, err error) {
 	reason, message := v1beta1.ReasonResolved, ""
 	if refs.IsDenied(err) {
-		reason, message = v1beta1.ReasonReferenceNotPermitted, err.Error()
+		reason, message = v1beta1.ReasonNoGrant, err.Error()
 	} else if err != nil {
 		reason, message = cmp.Or(resource.ReasonOf(err), s.FailureReason), err.Error()
 	}

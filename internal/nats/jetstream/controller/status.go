@@ -267,7 +267,7 @@ func (s *session) reportProblem(p *resource.Problem, now time.Time) {
 	case p.IsStalled(): // a restore or a consumer's progress can end it
 		s.RequeueAfter(recheckInterval)
 	case p.Reason == v1beta1.ReasonReferenceNotPermitted:
-		s.SetCondition(v1beta1.ConditionReferencesResolved, false, v1beta1.ReasonReferenceNotPermitted, p.Message)
+		s.SetCondition(v1beta1.ConditionReferencesResolved, false, v1beta1.ReasonNoGrant, p.Message)
 	}
 }
 
