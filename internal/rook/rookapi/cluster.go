@@ -49,8 +49,6 @@ type storage struct {
 	}
 	Migration struct{ Confirmation string }
 	Store     struct{ UpdateStore string }
-
-	StorageClassDeviceSets []struct{}
 }
 
 type selection struct {
@@ -110,10 +108,6 @@ func (c *Cluster) Hazard(layout disks.Layout) string {
 func (c *Cluster) NativeHazard(layout disks.Layout) string {
 	if c.Spec.HealthCheck.DaemonHealth.OSD.Disabled {
 		return "Rook replaces OSDs in its OSD health check. Set spec.healthCheck.daemonHealth.osd.disabled to false."
-	}
-	if len(c.Spec.Storage.StorageClassDeviceSets) > 0 {
-		return "Rook replaces no OSD, not even one on a host, while the CephCluster has " +
-			"spec.storage.storageClassDeviceSets. Use Rook's manual procedure to remove the OSD."
 	}
 	return c.commonHazard(layout)
 }

@@ -62,19 +62,13 @@ func TestWipePolicyEndangersOnlyADBVolume(t *testing.T) {
 func TestNativeFlowNeedsTheHealthCheckButNoTaint(t *testing.T) {
 	for spec, unsafe := range map[string]bool{
 		"healthCheck: {daemonHealth: {osd: {disabled: true}}}": true, "removeOSDsIfOutAndSafeToRemove: true": true,
-		"placement: {all: {tolerations: [{operator: Exists}]}}": false,
+		"placement: {all: {tolerations: [{operator: Exists}]}}":    false,
+		"storage: {storageClassDeviceSets: [{name: a, count: 1}]}": false,
 	} {
 		if hazard := cluster(t, spec).NativeHazard(disks.Layout{}); (hazard != "") != unsafe {
 			t.Errorf("%s: hazard = %q, want a value: %t", spec, hazard, unsafe)
 		}
 	}
-}
-
-func TestDeviceSetsStopOnlyTheNativeFlow(t *testing.T) {
-	g := gomega.NewWithT(t)
-	c := cluster(t, "storage: {storageClassDeviceSets: [{name: a, count: 1}]}")
-	g.Expect(c.NativeHazard(disks.Layout{})).To(gomega.ContainSubstring("spec.storage.storageClassDeviceSets"))
-	g.Expect(c.Hazard(disks.Layout{})).To(gomega.BeEmpty())
 }
 
 func TestSelectorNamesTheSettingThatApplies(t *testing.T) {

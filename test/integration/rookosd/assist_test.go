@@ -69,10 +69,12 @@ func (f *fixture) expectOnlyQueries() {
 	f.Expect(f.prepared).To(gomega.BeEmpty())
 }
 
+// Neither tolerations nor other OSDs on PVCs matter to Rook's own flow.
 func TestAssistsRooksOwnFlow(t *testing.T) {
 	f := newFixture(t)
 	f.useRookMaster()
 	f.Patch(f.cluster, `{"spec":{"placement":{"all":{"tolerations":[{"operator":"Exists"}]}}}}`)
+	f.Patch(f.cluster, `{"spec":{"storage":{"storageClassDeviceSets":[{"name":"a","count":1}]}}}`)
 	f.request(1)
 
 	requested := f.deployment(1)

@@ -99,19 +99,3 @@ func TestPluginReplacesAnOSD(t *testing.T) {
 	expect("replace osd.1 --yes", "", 0, "Swap the disk now")
 	expect("replace osd.1 --cancel", "", cli.ExitNo, "already destroyed")
 }
-
-func TestPluginRefusesDeviceSetsWithRooksOwnFlow(t *testing.T) {
-	f := newFixture(t)
-	f.useRookMaster()
-	f.Patch(f.cluster, `{"spec":{"storage":{"storageClassDeviceSets":[{"name":"a","count":1}]}}}`)
-	kubeconfig := env.Kubeconfig(t, env.Start(t).Config, f.name)
-
-	for _, line := range []string{"plan osd.1", "replace osd.1 --yes"} {
-		streams, _, out, _ := genericiooptions.NewTestIOStreams()
-		streams.ErrOut = out
-		code := cli.Run(t.Context(), append(strings.Fields(line), "--kubeconfig", kubeconfig), streams)
-		f.Expect(out.String()).To(gomega.ContainSubstring("spec.storage.storageClassDeviceSets"))
-		f.Expect(code).To(gomega.Equal(cli.ExitNo))
-	}
-	f.Expect(f.osd(1).Requested).To(gomega.BeFalse())
-}
