@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
@@ -226,7 +227,8 @@ func (s *scheduler) trigger(
 	if !due.After(now) && !isBusy {
 		backup := &v1alpha1.HoldfastBackup{
 			ObjectMeta: metav1.ObjectMeta{
-				Namespace: s.object.Namespace, Name: name, Labels: map[string]string{v1alpha1.LabelSchedule: s.object.Name},
+				Namespace: s.object.Namespace, Name: name,
+				Labels:      map[string]string{v1alpha1.LabelSchedule: s.object.Name, podspec.LabelManagedBy: Owner},
 				Annotations: map[string]string{v1alpha1.AnnotationScheduleUID: string(s.object.UID)},
 				OwnerReferences: []metav1.OwnerReference{{
 					APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.KindSchedule, Name: s.object.Name,

@@ -37,7 +37,7 @@ import (
 )
 
 // Owner is the controller's field owner and the source of its events.
-const Owner = "backup-controller"
+const Owner = sources.Manager
 
 // retryPeriod is the longest interval while an object waits for a source or a Secret, which are not watched.
 const retryPeriod = 10 * time.Second

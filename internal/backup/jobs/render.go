@@ -60,7 +60,7 @@ func (r Runner) Metadata(name string, operation task.Operation) metav1.ObjectMet
 		Labels: map[string]string{
 			"app.kubernetes.io/name": "backup-agent", v1alpha1.LabelOperation: string(operation),
 			labelOwner: string(r.Owner.GetUID()), labelSerial: strconv.Itoa(int(r.Status.Job.Serial)),
-			sources.LabelNoVelero: "true",
+			sources.LabelNoVelero: "true", podspec.LabelManagedBy: sources.Manager,
 		},
 		OwnerReferences: []metav1.OwnerReference{{
 			APIVersion: v1alpha1.GroupVersion.String(), Kind: r.Kind, Name: r.Owner.GetName(), UID: r.Owner.GetUID(),

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	kitowner "github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
@@ -32,6 +33,9 @@ import (
 // annotationIssuedFor is KIND/NAMESPACE/NAME/UID on a temporary user. Unlike an owner reference, it crosses namespaces
 // and survives a restore.
 const annotationIssuedFor = "backup.holdfast.dev/issued-for"
+
+// Manager names the backup controller in the labels and the managed fields of what it creates.
+const Manager = "backup-controller"
 
 var (
 	// gateLogin waits for the user to choose a NatsConnection whose login need not be copied to another namespace.
@@ -217,7 +221,9 @@ func (a Access) Login(ctx context.Context, account Account, restored []task.Targ
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: account.Name.Namespace,
 			Name:      a.Status.Job.Name + "-" + digest.Of([]any{account.Name, account.managed, subjects})[:8],
-			Labels:    map[string]string{v1alpha1.LabelOperation: "Login", LabelNoVelero: "true"},
+			Labels: map[string]string{
+				v1alpha1.LabelOperation: "Login", LabelNoVelero: "true", podspec.LabelManagedBy: Manager,
+			},
 			Annotations: map[string]string{
 				annotationIssuedFor: path.Join(a.Kind, a.Owner.GetNamespace(), a.Owner.GetName(), string(a.Owner.GetUID())),
 			},

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
 // The kinds that can carry a route.
@@ -200,9 +201,7 @@ func (w Writer) Render(route Route) *unstructured.Unstructured {
 	decoded := &unstructured.Unstructured{}
 	_ = decoded.UnmarshalJSON(encoded)
 	object.Object["spec"] = decoded.Object["spec"]
-	if len(metadata.Labels) > 0 {
-		object.SetLabels(metadata.Labels)
-	}
+	object.SetLabels(podspec.Overlay(map[string]string{podspec.LabelManagedBy: "garage-operator"}, metadata.Labels))
 	object.SetAnnotations(metadata.Annotations)
 	return object
 }

@@ -61,7 +61,7 @@ func (s *Session) WriteSecret(
 			Namespace:   live.Namespace,
 			Name:        live.Name,
 			Annotations: metadata.Annotations,
-			Labels:      podspec.Overlay(map[string]string{"app.kubernetes.io/managed-by": s.Applier.Owner}, metadata.Labels),
+			Labels:      podspec.Overlay(map[string]string{podspec.LabelManagedBy: s.Applier.Owner}, metadata.Labels),
 		},
 		Type: secretType,
 		Data: data,

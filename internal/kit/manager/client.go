@@ -4,10 +4,14 @@ import (
 	"context"
 	"reflect"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
 // cacheAwareClient disables read-your-writes consistency for objects that the cache does not select. Such a write never
@@ -15,6 +19,8 @@ import (
 type cacheAwareClient struct {
 	client.Client
 	selects map[reflect.Type]labels.Selector
+	// manager is the controller's name, which Create puts into podspec.LabelManagedBy.
+	manager string
 }
 
 func newCacheAwareClient(cached map[client.Object]cache.ByObject) client.NewClientFunc {
@@ -31,7 +37,7 @@ func newCacheAwareClient(cached map[client.Object]cache.ByObject) client.NewClie
 		if err != nil {
 			return nil, err
 		}
-		return &cacheAwareClient{Client: c, selects: selects}, nil
+		return &cacheAwareClient{Client: c, selects: selects, manager: options.FieldOwner}, nil
 	}
 }
 
@@ -40,8 +46,13 @@ func (c *cacheAwareClient) isCached(object client.Object) bool {
 	return cached && selector.Matches(labels.Set(object.GetLabels()))
 }
 
-// Create implements client.Writer.
+// Create implements client.Writer. It names the controller on records and helper Pods that do not name one yet.
 func (c *cacheAwareClient) Create(ctx context.Context, object client.Object, options ...client.CreateOption) error {
+	switch object.(type) {
+	case *corev1.Secret, *corev1.ConfigMap, *corev1.Pod, *coordinationv1.Lease:
+		object.SetLabels(podspec.Overlay(map[string]string{podspec.LabelManagedBy: c.manager}, object.GetLabels()))
+	}
+
 	if !c.isCached(object) {
 		options = append(options, client.DisableReadYourWritesConsistency)
 	}

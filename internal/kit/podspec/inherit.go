@@ -17,6 +17,14 @@ type Metadata struct {
 	Defaults Defaults
 }
 
+// Standard labels of Kubernetes.
+const (
+	// LabelName names the application.
+	LabelName = "app.kubernetes.io/name"
+	// LabelManagedBy names the controller. Every object that a controller creates has it.
+	LabelManagedBy = "app.kubernetes.io/managed-by"
+)
+
 // serverOnly are the prefixes of annotations that name the server's containers or volumes, which a helper Pod lacks,
 // or that can assign the server's IP or MAC address, which a second Pod would take from it.
 var serverOnly = []string{

@@ -31,7 +31,7 @@ import (
 )
 
 // Owner is the controller's field owner and the source of its events.
-const Owner = "rook-osd-controller"
+const Owner = jobs.Manager
 
 // reconcileTimeout leaves time for the other OSDs when commands for some of them time out.
 const reconcileTimeout = 15 * time.Minute

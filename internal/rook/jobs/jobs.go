@@ -16,6 +16,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
+// Manager names the controller in the labels and the managed fields of what it creates.
+const Manager = "rook-osd-controller"
+
 const (
 	// LabelComponent is on every object that the controller creates. Rook's own labels would expose the objects to
 	// Rook's cleanup.
@@ -144,7 +147,9 @@ func (b Builder) job(component string, command ...string) *batchv1.Job {
 	main.Command = command
 	main.TerminationMessagePath = agent.ResultFile // the default would create a file in the host's /dev
 
-	labels := map[string]string{LabelComponent: component, "app.kubernetes.io/part-of": "holdfast"}
+	labels := map[string]string{
+		LabelComponent: component, "app.kubernetes.io/part-of": "holdfast", podspec.LabelManagedBy: Manager,
+	}
 	podMeta := metav1.ObjectMeta{Labels: labels}
 	b.Metadata.AddTo(&podMeta)
 	job := &batchv1.Job{

@@ -107,7 +107,7 @@ func (r *run) planCreation(release natsconvert.Release, result natsconvert.Resul
 
 		name := render.ServerName(r.set.Name, ordinal)
 		pvc := claimOn(&old, render.PVCName(name))
-		pvc.Labels = podspec.Overlay(podspec.Overlay(userKeys(old.Labels), template.Labels),
+		pvc.Labels = podspec.Overlay(podspec.Overlay(userKeys(old.Labels), render.PVCLabels(template.Labels)),
 			map[string]string{v1beta1.LabelCluster: r.set.Name, v1beta1.LabelServer: name})
 		pvc.Annotations = podspec.Overlay(podspec.Overlay(userKeys(old.Annotations), template.Annotations), annotations)
 		pvc.Annotations[v1beta1.AnnotationPredecessor] = name
@@ -141,7 +141,7 @@ func (r *run) noteChanges(plan *takeover.Plan) {
 	first := r.servers()[0]
 	plan.Note("Each server restarts twice. Pods are renamed from %s to %s, and so are their DNS names", first.name,
 		render.PodName(first.name))
-	plan.Note("The volumes move from PVCs such as %s to %s, without the labels app.kubernetes.io/*. No data is copied",
+	plan.Note("The volumes move from PVCs such as %s to %s, without the labels of the release. No data is copied",
 		first.oldPVC.Name, first.newPVC.Name)
 	if resolver := first.newPVC.Annotations[v1beta1.AnnotationPredecessorResolver]; resolver != "" {
 		plan.Note("The account JWTs are copied from PVCs such as %s, which you can delete after the takeover", resolver)

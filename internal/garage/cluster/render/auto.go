@@ -50,10 +50,10 @@ func (p *Plan) AutoNode(ordinal int) (*v1beta1.GarageNode, error) {
 			Name:      NodeName(p.cluster.Name, ordinal),
 			Namespace: p.cluster.Namespace,
 			Labels: podspec.Overlay(Labels(p.cluster.Name), map[string]string{
-				"app.kubernetes.io/managed-by": managerOfNodes,
-				v1beta2.LabelTier:              v1beta2.TierStorage,
-				v1beta2.LabelStorageGroup:      v1beta2.StorageGroupDefault,
-				v1beta2.LabelAutoNodeSlot:      strconv.Itoa(ordinal),
+				podspec.LabelManagedBy:    managerOfNodes,
+				v1beta2.LabelTier:         v1beta2.TierStorage,
+				v1beta2.LabelStorageGroup: v1beta2.StorageGroupDefault,
+				v1beta2.LabelAutoNodeSlot: strconv.Itoa(ordinal),
 			}),
 		},
 		Spec: v1beta1.GarageNodeSpec{

@@ -59,6 +59,7 @@ func (p *Plan) Gateways() []*v1beta1.GarageNode {
 		}
 		p.resolveSources(node.Spec.Storage, ordinal, nil)
 		node.Labels = gatewayLabels(p.cluster.Name, name)
+		node.Labels[podspec.LabelManagedBy] = managerOfNodes
 		node.Spec.Network.RPCPublicAddr = strings.ReplaceAll(spec.RPCPublicAddr, ordinalMark, strconv.Itoa(ordinal))
 		nodes = append(nodes, node)
 	}

@@ -77,13 +77,17 @@ const LabelInstance = "app.kubernetes.io/instance"
 
 // Labels returns the labels of all objects of a GarageCluster except PVCs.
 func Labels(cluster string) map[string]string {
-	return map[string]string{
-		"app.kubernetes.io/name":       "garage",
-		LabelInstance:                  cluster,
-		"app.kubernetes.io/component":  v1beta2.TierStorage,
-		"app.kubernetes.io/managed-by": managerOperator,
-		v1beta2.LabelCluster:           cluster,
-	}
+	return podspec.Overlay(PVCLabels(), map[string]string{
+		LabelInstance:                 cluster,
+		"app.kubernetes.io/component": v1beta2.TierStorage,
+		v1beta2.LabelCluster:          cluster,
+	})
+}
+
+// PVCLabels returns the standard labels of a PVC, which the spec can override. They lack LabelInstance: Argo CD would
+// treat an ownerless PVC with that label as a leftover of the Application of that name.
+func PVCLabels() map[string]string {
+	return map[string]string{podspec.LabelName: "garage", podspec.LabelManagedBy: managerOperator}
 }
 
 func nodeLabels(cluster, node string) map[string]string {

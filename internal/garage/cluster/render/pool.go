@@ -115,7 +115,7 @@ func (p *Plan) Manages(node *v1beta1.GarageNode) bool {
 func (p *Plan) Member(pool v1beta2.NodeLocalPoolSpec, node string) *v1beta1.GarageNode {
 	meta := p.meta(MemberName(p.cluster.Name, pool.Name, node))
 	meta.Labels = podspec.Overlay(poolLabels(p.cluster.Name, pool.Name), MemberLabels(p.cluster.Name, pool.Name, node))
-	meta.Labels["app.kubernetes.io/managed-by"] = managerOfNodes
+	meta.Labels[podspec.LabelManagedBy] = managerOfNodes
 	meta.Annotations = map[string]string{v1beta2.LabelKubernetesNode: node}
 	return &v1beta1.GarageNode{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1beta1.GroupVersion.String(), Kind: v1beta1.KindGarageNode},

@@ -259,10 +259,8 @@ func templates(cluster, node string, disks volumes) []corev1.PersistentVolumeCla
 
 		out = append(out, corev1.PersistentVolumeClaim{
 			ObjectMeta: metav1.ObjectMeta{
-				Name: disk.name,
-				// Omit app.kubernetes.io/instance: Argo CD would treat an ownerless PVC with that label as a leftover
-				// of the Application of that name.
-				Labels:      podspec.Overlay(disk.shape.Labels, selectNode(cluster, node)),
+				Name:        disk.name,
+				Labels:      podspec.Overlay(podspec.Overlay(PVCLabels(), disk.shape.Labels), selectNode(cluster, node)),
 				Annotations: podspec.Overlay(disk.shape.Annotations, nil),
 			},
 			Spec: corev1.PersistentVolumeClaimSpec{

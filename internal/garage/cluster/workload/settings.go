@@ -115,9 +115,14 @@ type declaredKeys struct {
 
 func (k declaredKeys) isEmpty() bool { return len(k.Labels) == 0 && len(k.Annotations) == 0 }
 
+// keysOf returns the keys of a claim template that come from the spec.
 func keysOf(template metav1.ObjectMeta) declaredKeys {
+	standard := render.PVCLabels()
 	keys := func(values map[string]string) []string {
-		return slices.DeleteFunc(slices.Sorted(maps.Keys(values)), isReservedKey)
+		return slices.DeleteFunc(slices.Sorted(maps.Keys(values)), func(key string) bool {
+			value, isStandard := standard[key]
+			return isReservedKey(key) || (isStandard && value == values[key])
+		})
 	}
 	return declaredKeys{Labels: keys(template.Labels), Annotations: keys(template.Annotations)}
 }

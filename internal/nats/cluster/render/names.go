@@ -140,14 +140,16 @@ func headlessName(cluster *v1beta1.NatsCluster) string { return cluster.Name + "
 
 func configMapName(server string) string { return server + "-config" }
 
-// Labels returns the labels shared by all objects of a NatsCluster.
+// Labels returns the labels shared by all objects of a NatsCluster except PVCs.
 func Labels(cluster string) map[string]string {
-	return map[string]string{
-		"app.kubernetes.io/name":       "nats",
-		"app.kubernetes.io/instance":   cluster,
-		"app.kubernetes.io/managed-by": "cluster-controller",
-		v1beta1.LabelCluster:           cluster,
-	}
+	return PVCLabels(map[string]string{"app.kubernetes.io/instance": cluster, v1beta1.LabelCluster: cluster})
+}
+
+// PVCLabels returns the standard labels of a PVC, overlaid with the given ones. They lack app.kubernetes.io/instance:
+// Argo CD would treat an ownerless PVC with that label as a leftover of the Application of that name.
+func PVCLabels(labels map[string]string) map[string]string {
+	return podspec.Overlay(
+		map[string]string{podspec.LabelName: "nats", podspec.LabelManagedBy: "cluster-controller"}, labels)
 }
 
 func serverLabels(cluster, server string) map[string]string {

@@ -150,7 +150,7 @@ func pvcTemplate(p plan, server string) corev1.PersistentVolumeClaim {
 	return corev1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{
 			Name:        volumeData,
-			Labels:      podspec.Overlay(template.Metadata.Labels, selectServer(p.cluster.Name, server)),
+			Labels:      podspec.Overlay(PVCLabels(template.Metadata.Labels), selectServer(p.cluster.Name, server)),
 			Annotations: podspec.Overlay(template.Metadata.Annotations, own),
 		},
 		Spec: spec,

@@ -303,6 +303,8 @@ spec:
   volumeClaimTemplates:
   - metadata:
       labels:
+        app.kubernetes.io/managed-by: garage-operator
+        app.kubernetes.io/name: garage
         garage.rajsingh.info/cluster: demo
         garage.rajsingh.info/node: demo-storage-0
       name: metadata
@@ -315,6 +317,8 @@ spec:
     status: {}
   - metadata:
       labels:
+        app.kubernetes.io/managed-by: garage-operator
+        app.kubernetes.io/name: garage
         garage.rajsingh.info/cluster: demo
         garage.rajsingh.info/node: demo-storage-0
       name: data

@@ -340,6 +340,8 @@ spec:
   volumeClaimTemplates:
   - metadata:
       labels:
+        app.kubernetes.io/managed-by: cluster-controller
+        app.kubernetes.io/name: nats
         cluster.nats.mikluko.io/cluster: demo
         cluster.nats.mikluko.io/server: demo-0
       name: data
@@ -575,6 +577,8 @@ spec:
   volumeClaimTemplates:
   - metadata:
       labels:
+        app.kubernetes.io/managed-by: cluster-controller
+        app.kubernetes.io/name: nats
         cluster.nats.mikluko.io/cluster: demo
         cluster.nats.mikluko.io/server: demo-1
       name: data
@@ -810,6 +814,8 @@ spec:
   volumeClaimTemplates:
   - metadata:
       labels:
+        app.kubernetes.io/managed-by: cluster-controller
+        app.kubernetes.io/name: nats
         cluster.nats.mikluko.io/cluster: demo
         cluster.nats.mikluko.io/server: demo-2
       name: data

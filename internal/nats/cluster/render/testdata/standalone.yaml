@@ -258,6 +258,8 @@ spec:
       annotations:
         cluster.nats.mikluko.io/standalone: "true"
       labels:
+        app.kubernetes.io/managed-by: cluster-controller
+        app.kubernetes.io/name: nats
         cluster.nats.mikluko.io/cluster: demo
         cluster.nats.mikluko.io/server: demo-0
       name: data

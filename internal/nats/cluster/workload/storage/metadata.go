@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
@@ -62,8 +63,13 @@ func nextMetadata(
 ) (labels, annotations map[string]string) {
 	var had templateKeys
 	if err := json.Unmarshal([]byte(pvc.Annotations[v1beta1.AnnotationTemplateKeys]), &had); err != nil {
-		// Without a record, the PVC still has the keys of its template.
+		// Without a record, the PVC still has the keys of its template. The standard labels are not from the spec.
 		had = templateKeys{Labels: mutableKeys(template.Labels), Annotations: mutableKeys(template.Annotations)}
+		standard := render.PVCLabels(nil)
+		had.Labels = slices.DeleteFunc(had.Labels, func(key string) bool {
+			value, isStandard := standard[key]
+			return isStandard && value == template.Labels[key]
+		})
 	}
 
 	update := func(present, wanted map[string]string, had []string) map[string]string {
