@@ -20,6 +20,7 @@ const annotationIntro = "<!-- Generated from doc comments by `make generate`. Do
 
 You set an annotation to request an operation, to accept a loss or to override a check. When an operation needs one,
 its [wait](waits.md) has the complete command. [Destructive actions](destructive-actions.md) lists the losses.
+On Holdfast's own kinds, an admission policy warns about an annotation that has no effect, such as a typo.
 
 * A name that starts with **accept** permits a loss.
 * A name that starts with **dismiss** ends the report of a loss that has already happened.

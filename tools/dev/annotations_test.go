@@ -72,3 +72,11 @@ func TestAnnotationsUseOneVocabulary(t *testing.T) {
 		}
 	}
 }
+
+func TestNoAnnotationOfAPeerIsImplemented(t *testing.T) {
+	for _, key := range declaredKeys(t) {
+		if _, listed := peerAnnotations[key.prefix+"/"+key.name]; listed {
+			t.Errorf("%s/%s is declared in %s: remove it from peerAnnotations", key.prefix, key.name, key.dir)
+		}
+	}
+}

@@ -55,7 +55,10 @@ func generateCommand(ctx context.Context, r *repo, args []string) error {
 		return err
 	}
 
-	steps := []func() error{r.narrowSchemas, r.dropForeignDescriptions, r.copyToCharts, r.generateAnnotationReference}
+	steps := []func() error{
+		r.narrowSchemas, r.dropForeignDescriptions, r.generateAnnotationPolicies, r.copyToCharts,
+		r.generateAnnotationReference,
+	}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err

@@ -35,9 +35,6 @@ spec:
       variables.spec.?website.?enabled.orValue(false) ||
       !variables.spec.?website.?indexDocument.hasValue() && !variables.spec.?website.?errorDocument.hasValue()
     message: The documents in spec.website have no effect, because spec.website.enabled is not true.
-  - expression: |-
-      !dyn(object.metadata).?annotations.orValue({}).exists(name, name.startsWith('garage.rajsingh.info/cleanup-mpu'))
-    message: The cleanup-mpu annotations have no effect. Use abortIncompleteMultipartUploadDays in spec.lifecycle.
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
