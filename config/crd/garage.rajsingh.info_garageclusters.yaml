@@ -5771,7 +5771,8 @@ spec:
               rule: '!has(self.s3Exposure) || has(self.storage) || has(self.gateway)'
             - message: automaticRecovery requires storage
               rule: '!has(self.automaticRecovery) || has(self.storage)'
-            - message: publicEndpoint requires storage; for gateways, set gateway.rpcPublicAddr
+            - message: publicEndpoint requires storage; for edge gateways, set gateway.rpcPublicAddr
+                instead, and route it to each Pod with your own Service
               rule: '!has(self.publicEndpoint) || has(self.storage)'
             - message: 'deletionPolicy Drain requires remoteClusters, replication.consistencyMode:
                 consistent and layoutManagement.drain.unverifiedPeersPolicy: AssumeConsistent'

@@ -75,7 +75,7 @@ type GarageNodeList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.external) || !has(self.zoneFrom)",message="zoneFrom cannot be set on an external node, which has no Kubernetes Node"
 // +kubebuilder:validation:XValidation:rule="(has(self.gateway) && self.gateway) || !has(self.storage) || has(self.storage.data) != has(self.storage.dataPaths)",message="exactly one of data and dataPaths must be set"
 // +kubebuilder:validation:XValidation:rule="(has(self.gateway) && self.gateway) != has(self.capacity)",message="capacity is required for a storage node and not allowed for a gateway"
-// +kubebuilder:validation:XValidation:rule="!(has(self.gateway) && self.gateway) || has(self.storage) && !has(self.storage.data) && !has(self.storage.dataPaths)",message="a gateway needs storage.metadata and cannot have data volumes"
+// +kubebuilder:validation:XValidation:rule="!(has(self.gateway) && self.gateway) || has(self.external) || has(self.storage) && !has(self.storage.data) && !has(self.storage.dataPaths)",message="a gateway needs storage.metadata or external, and cannot have data volumes"
 // +kubebuilder:validation:XValidation:rule="(has(self.gateway) && self.gateway) == (has(oldSelf.gateway) && oldSelf.gateway)",message="gateway is immutable"
 // +kubebuilder:validation:XValidation:rule="!has(self.publicEndpoint) || has(self.storage)",message="publicEndpoint is not supported for external nodes and pool members"
 type GarageNodeSpec struct {

@@ -76,7 +76,7 @@ type GarageClusterList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.remoteClusters) || size(self.remoteClusters) == 0 || has(self.storage) && has(self.zone) && !has(self.zoneFrom)",message="remoteClusters requires storage and zone, and excludes zoneFrom, because one zone identifies a site"
 // +kubebuilder:validation:XValidation:rule="!has(self.s3Exposure) || has(self.storage) || has(self.gateway)",message="s3Exposure requires storage or gateway, because a management handle has no Service"
 // +kubebuilder:validation:XValidation:rule="!has(self.automaticRecovery) || has(self.storage)",message="automaticRecovery requires storage"
-// +kubebuilder:validation:XValidation:rule="!has(self.publicEndpoint) || has(self.storage)",message="publicEndpoint requires storage; for gateways, set gateway.rpcPublicAddr"
+// +kubebuilder:validation:XValidation:rule="!has(self.publicEndpoint) || has(self.storage)",message="publicEndpoint requires storage; for edge gateways, set gateway.rpcPublicAddr instead, and route it to each Pod with your own Service"
 // +kubebuilder:validation:XValidation:rule="!has(self.deletionPolicy) || self.deletionPolicy != 'Drain' || has(self.remoteClusters) && size(self.remoteClusters) > 0 && self.replication.consistencyMode == 'consistent' && has(self.layoutManagement) && has(self.layoutManagement.drain) && self.layoutManagement.drain.unverifiedPeersPolicy == 'AssumeConsistent'",message="deletionPolicy Drain requires remoteClusters, replication.consistencyMode: consistent and layoutManagement.drain.unverifiedPeersPolicy: AssumeConsistent"
 type GarageClusterSpec struct {
 	// storage configures the storage nodes. Set exactly one of storage and connectTo. The choice is immutable.

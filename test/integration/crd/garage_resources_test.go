@@ -112,6 +112,12 @@ func TestGarageHandleValidation(t *testing.T) {
 			wantErr: "set either clusterRef",
 		},
 		"edge without RPC secret": {changes: and(handle, fields{"gateway.replicas": 1}), wantErr: "need the RPC secret"},
+		"edge with a public endpoint": {
+			changes: and(handle, fields{
+				"gateway.replicas": 1, "connectTo.rpcSecretRef.name": "r", "publicEndpoint.type": "LoadBalancer",
+			}),
+			wantErr: "set gateway.rpcPublicAddr instead",
+		},
 		"with storage": {
 			changes: fields{"connectTo.clusterRef.name": "main"},
 			wantErr: "exactly one of storage and connectTo",

@@ -49,6 +49,7 @@ func TestGarageNodeCreate(t *testing.T) {
 			changes: fields{"gateway": true, "capacity": nil},
 			wantErr: "cannot have data volumes",
 		},
+		"external gateway":             {changes: external(fields{"gateway": true, "capacity": nil})},
 		"capacity at minimum":          {changes: fields{"capacity": "1Ki"}},
 		"capacity at minimum in bytes": {changes: fields{"capacity": "1024"}},
 		"capacity below minimum":       {changes: fields{"capacity": "1023"}, wantErr: "capacity must be at least 1Ki"},

@@ -2054,9 +2054,10 @@ spec:
             - message: capacity is required for a storage node and not allowed for
                 a gateway
               rule: (has(self.gateway) && self.gateway) != has(self.capacity)
-            - message: a gateway needs storage.metadata and cannot have data volumes
-              rule: '!(has(self.gateway) && self.gateway) || has(self.storage) &&
-                !has(self.storage.data) && !has(self.storage.dataPaths)'
+            - message: a gateway needs storage.metadata or external, and cannot have
+                data volumes
+              rule: '!(has(self.gateway) && self.gateway) || has(self.external) ||
+                has(self.storage) && !has(self.storage.data) && !has(self.storage.dataPaths)'
             - message: gateway is immutable
               rule: (has(self.gateway) && self.gateway) == (has(oldSelf.gateway) &&
                 oldSelf.gateway)

@@ -155,7 +155,7 @@ func (v view) planGatewayRemoval(plan Plan, roles []adminapi.NodeRole) Plan {
 		return v.withdraw(plan, staged)
 	}
 
-	running := slices.IndexFunc(v.Nodes, func(n Node) bool { return n.Gateway && n.ID == roles[0].ID })
+	running := slices.IndexFunc(v.Nodes, func(n Node) bool { return n.Gateway && !n.Unmanaged && n.ID == roles[0].ID })
 	// The old version syncs only if a majority of its nodes is up. A retiring site keeps its Pods running.
 	othersAreMajority := len(v.layout.Roles) > 2
 	if running >= 0 && othersAreMajority && !v.Retiring {

@@ -87,6 +87,8 @@ type Node struct {
 	MayReturn string
 	// Gateway reports whether the node stores no objects, and Serves whether its Pod is in an S3 Service.
 	Gateway, Serves bool
+	// Unmanaged reports whether the operator does not run the node. Unlike External, it holds for a management handle.
+	Unmanaged bool
 	// Stopping reports whether the node's Pod is terminating or has lost its workload.
 	Stopping bool
 	// Predecessor reports whether the node still runs in the Pod of an installation that was taken over.

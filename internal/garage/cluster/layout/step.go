@@ -122,6 +122,7 @@ func buildNode(snap observe.Snapshot, node observe.Node, c Constraints) Node {
 		Since:     uint64(max(observe.RoleVersion(snap.Cluster, node), 0)),
 		MayReturn: c.MayReturn[name],
 		Gateway:   node.Gateway(),
+		Unmanaged: node.External(),
 		Serves:    node.Serves(),
 		Stopping:  node.Pod != nil && (node.Workload == nil || node.Pod.DeletionTimestamp != nil),
 		View:      fact.Unknown[View](response.Why()),

@@ -67,12 +67,12 @@ func (p *Plan) publicAddr(node *v1beta1.GarageNode) (address string, own bool) {
 	if own := node.Spec.Network.RPCPublicAddr; own != "" {
 		return own, true
 	}
-	if node.IsGateway() {
-		return "", false
-	}
 	if external := node.Spec.External; external != nil {
 		port := cmp.Or(external.Port, defaultRPCPort)
 		return net.JoinHostPort(external.Address, strconv.Itoa(int(port))), true
+	}
+	if node.IsGateway() {
+		return "", false
 	}
 
 	if group := p.cluster.Spec.Storage.RPCPublicAddr; group != "" {

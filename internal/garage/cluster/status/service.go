@@ -27,9 +27,11 @@ func (r Report) serviceWaits(
 
 	var main, gateways observe.Nodes
 	for _, node := range r.nodes() {
-		if node.Gateway() && !r.Cluster.IsEdge() {
+		switch {
+		case node.External(): // no Service leads to it
+		case node.Gateway() && !r.Cluster.IsEdge():
 			gateways = append(gateways, node)
-		} else {
+		default:
 			main = append(main, node)
 		}
 	}

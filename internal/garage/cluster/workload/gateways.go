@@ -52,11 +52,11 @@ func surplusGateways(snap observe.Snapshot) observe.Nodes {
 	})
 }
 
-// gatewayObjects returns the Service and budget for the desired gateways and the user's own.
+// gatewayObjects returns the Service and budget for the desired gateways and the user's own that have a Pod.
 func gatewayObjects(snap observe.Snapshot) []client.Object {
 	count := int32(len(render.GatewayNames(snap.Cluster)))
 	for _, node := range surplusGateways(snap) {
-		if !metav1.IsControlledBy(node.GarageNode, snap.Cluster) {
+		if !metav1.IsControlledBy(node.GarageNode, snap.Cluster) && !node.External() {
 			count++
 		}
 	}
