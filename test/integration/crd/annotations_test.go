@@ -22,7 +22,7 @@ func TestAnnotationsWithoutEffectAreAcceptedWithAWarning(t *testing.T) {
 		env.Policy(t, f.Client, f.Namespace, group+"_annotations.yaml")
 	}
 	f.Create("GarageCluster", "a", "storage: {metadata: {size: 1Gi}, data: {size: 1Gi}}")
-	f.Create("GarageBucket", "a", "clusterRef: {name: a}")
+	f.Create("GarageBucket", "a", "clusterRef: {name: a}, globalAlias: photos")
 	f.Create("NatsCluster", "a", "version: 2.15.2, replicas: 1")
 	f.Create("NatsStream", "a", "connectionRef: {name: a}")
 	f.Create("HoldfastBackup", "a", "scheduleName: a")
@@ -77,7 +77,7 @@ func TestAnnotationsWithoutEffectAreAcceptedWithAWarning(t *testing.T) {
 		f.Expect(annotate(c.kind, c.key, nil)).To(gomega.BeEmpty(), "%s: removed", name)
 	}
 
-	created := f.Build("GarageBucket", "b", "clusterRef: {name: a}")
+	created := f.Build("GarageBucket", "b", "clusterRef: {name: a}, globalAlias: photos")
 	created.SetAnnotations(map[string]string{"garage.rajsingh.info/x": "", "garage.rajsingh.info/y": ""})
 	f.Must(user.Create(t.Context(), created))
 	f.Expect(warnings.String()).

@@ -132,6 +132,7 @@ func TestEphemeralClusterRestartsEmpty(t *testing.T) {
 
 	l.awaitReady(cluster)
 	l.Expect(l.nodes()[firstNode].Spec.Capacity.String()).To(gomega.Equal("10Gi"))
+	l.Expect(l.pvcs()).To(gomega.BeEmpty())
 
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Logging.Level = "warn" })
 	l.waitForAdvice(cluster, "delete all Garage Pods together")

@@ -40,18 +40,23 @@ func FakeGaragePods(ctx context.Context, c client.Client, cluster *v1beta2.Garag
 	}
 
 	for i, address := range addresses {
-		volumes, err := bind(ctx, c, &sets[i])
-		if err == nil {
-			err = run(ctx, c, &sets[i], "garage", address, volumes...)
-		}
-		if err != nil {
+		if err := FakeGaragePod(ctx, c, &sets[i], address); err != nil {
 			return fmt.Errorf("creating the fake Pod of %s: %w", sets[i].Name, err)
 		}
 	}
 	return nil
 }
 
-// bind creates bound PVCs from a StatefulSet's claim templates.
+// FakeGaragePod is FakeGaragePods for one StatefulSet.
+func FakeGaragePod(ctx context.Context, c client.Client, set *appsv1.StatefulSet, address string) error {
+	volumes, err := bind(ctx, c, set)
+	if err != nil {
+		return err
+	}
+	return run(ctx, c, set, "garage", address, volumes...)
+}
+
+// bind creates the missing PVCs of a StatefulSet's claim templates, and marks all as bound.
 func bind(ctx context.Context, c client.Client, set *appsv1.StatefulSet) (volumes []corev1.Volume, err error) {
 	for _, template := range set.Spec.VolumeClaimTemplates {
 		claim := &corev1.PersistentVolumeClaim{
@@ -62,7 +67,10 @@ func bind(ctx context.Context, c client.Client, set *appsv1.StatefulSet) (volume
 			Spec: *template.Spec.DeepCopy(),
 		}
 
-		if err := c.Create(ctx, claim); err != nil {
+		if err := c.Create(ctx, claim); client.IgnoreAlreadyExists(err) != nil {
+			return nil, err
+		}
+		if err := c.Get(ctx, client.ObjectKeyFromObject(claim), claim); err != nil {
 			return nil, err
 		}
 		claim.Status = corev1.PersistentVolumeClaimStatus{
