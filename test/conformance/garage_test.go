@@ -162,7 +162,7 @@ func TestNodeLocalPoolDesign(t *testing.T) {
 			},
 			{
 				name:  "an external gateway gets its role",
-				tests: garageCluster.shows("TestExternalGatewayGetsAndLosesItsRole", "f.expectRoles(2, 1)"),
+				tests: garageCluster.shows("TestExternalGatewayGetsAndLosesItsRole", "adminapi.Gateway()"),
 			},
 		}},
 		{name: "Buckets and keys", scenarios: []scenario{

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -134,7 +135,8 @@ func TestExternalGatewayGetsAndLosesItsRole(t *testing.T) {
 		spec.Capacity = nil
 	})
 	f.AwaitStatus("GarageNode", "elsewhere", joined, env.Conditions("Ready=True/NodeReady"))
-	f.expectRoles(2, 1)
+	f.Eventually(f.roles).WithArguments(render.PodName(firstNode)).Should(gomega.ContainElement(
+		gomega.And(gomega.HaveField("ID", adminapi.NodeID(id)), gomega.HaveField("Capacity", adminapi.Gateway()))))
 	f.AwaitStatus("GarageCluster", clusterName, "gatewayReadyReplicas: 1, waits: []",
 		env.Conditions("Ready=True/ClusterReady"))
 	f.Eventually(bucket.Put).WithArguments(t.Context(), outside, "object", []byte("content")).Should(gomega.Succeed())
