@@ -144,7 +144,8 @@ func (r *Report) setBackups(ctx context.Context, s *kube.Session, local []v1alph
 	}
 }
 
-// noteBackups records the schedule's newest verified copy from the sources, unless the cluster has a newer one.
+// noteBackups records the schedule's oldest copy from the sources, because one failing stream or bucket must not hide
+// behind the others. It keeps the record of another schedule that is newer.
 func (c *Cluster) noteBackups(schedule *v1alpha1.HoldfastBackupSchedule, sources []string) {
 	name := client.ObjectKeyFromObject(schedule).String()
 	if len(sources) > 0 && c.Backup.StartedAt == nil {
@@ -155,11 +156,22 @@ func (c *Cluster) noteBackups(schedule *v1alpha1.HoldfastBackupSchedule, sources
 	if c.Kind == natscluster.KindNatsCluster {
 		kind = task.Stream
 	}
+	var oldest Backup
 	for _, copied := range schedule.Status.Copies {
-		isOwn := copied.Kind == string(kind) && slices.Contains(sources, copied.Source) && copied.StartedAt != nil
-		if isOwn && (c.Backup.StartedAt == nil || c.Backup.StartedAt.Before(copied.StartedAt)) {
-			c.Backup = Backup{Schedule: name, Run: copied.Run, StartedAt: copied.StartedAt}
+		switch {
+		case copied.Kind != string(kind) || !slices.Contains(sources, copied.Source):
+		case copied.StartedAt == nil:
+			if c.Backup.StartedAt == nil {
+				c.Backup.Problem = "incomplete: schedule " + name + " has no verified copy of " + copied.Name
+			}
+			return
+		case oldest.StartedAt == nil || copied.StartedAt.Before(oldest.StartedAt):
+			oldest = Backup{Schedule: name, Run: copied.Run, StartedAt: copied.StartedAt}
 		}
+	}
+
+	if oldest.StartedAt != nil && (c.Backup.StartedAt == nil || c.Backup.StartedAt.Before(oldest.StartedAt)) {
+		c.Backup = oldest
 	}
 }
 

@@ -186,11 +186,20 @@ func (c *Cluster) setGarageService(cluster *v1beta2.GarageCluster) {
 
 	c.service = clientsWork
 	replicated := condition(cluster.Status.Conditions, v1beta2.ConditionFullyReplicated)
+	switch replicated.Reason {
+	case v1beta2.ReasonBlockErrors:
+		c.finding = "some blocks could not be read or copied"
+	case v1beta2.ReasonMetadataUnconfirmed:
+		c.finding = "a node's metadata may be incomplete"
+	}
+
 	switch factor := render.Factor(cluster); {
 	case cluster.Spec.ConnectTo != nil:
 		c.Summary = ""
 	case factor == 1:
 		c.Summary = oneReplica
+	case slices.ContainsFunc(cluster.Status.LostNodes, isRecovering):
+		c.Summary = "some data lacks a replica until the lost node is replaced"
 	case replicated.Reason == v1beta2.ReasonRestoringReplicas:
 		c.Summary = "replicas are being synchronized"
 	case replicated.Status == metav1.ConditionFalse:

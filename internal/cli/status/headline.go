@@ -113,13 +113,22 @@ func (c *Cluster) noteFull(tolerated int) {
 		return m.Name
 	})
 	down := lists.Count(c.Members, func(m Member) bool { return !m.Ready && !m.Full && !m.planned })
-	if len(full) == 0 || (c.Health == Unavailable && down > 0) {
+	hasOtherCause := down > 0 || len(full) <= tolerated
+	if len(full) == 0 || (c.Health == Unavailable && hasOtherCause) {
 		return
 	}
 
-	c.Health = Full
-	c.Summary = "writes are refused by " + msgfmt.Names(full)
-	if len(full)+down <= tolerated {
-		c.Summary = clientsWork + ", but new data gets no replica on " + msgfmt.Names(full)
+	wasWell := c.Health == Healthy || c.Health == Changing
+	summary := "new data gets no replica on " + msgfmt.Names(full)
+	switch {
+	case len(full)+down > tolerated:
+		summary = "writes are refused by " + msgfmt.Names(full)
+	case wasWell:
+		summary = clientsWork + ", but " + summary
 	}
+	if !wasWell && c.Summary != "" && c.Summary != allCurrent {
+		summary += "; " + c.Summary
+	}
+	c.Health = Full
+	c.Summary = summary
 }

@@ -130,6 +130,15 @@ func TestSingleGarageNodeLacksNoReplica(t *testing.T) {
 	}), "Healthy", "the data has only one replica", "!Warning", "!synchronized")
 }
 
+func TestUnreadableBlocksAreNotHealthy(t *testing.T) {
+	expectStatus(t, "garage", withLast(garageIn(nil, up), func(c *v1beta2.GarageCluster) {
+		c.Spec.Replication.Factor = 1
+		c.Status.Conditions = []metav1.Condition{
+			conditionOf(v1beta2.ConditionFullyReplicated, metav1.ConditionFalse, v1beta2.ReasonBlockErrors+" Why"),
+		}
+	}), "Degraded", "some blocks could not be read or copied")
+}
+
 func TestNewClusterIsStarting(t *testing.T) {
 	objects := natsIn(t, "demo-0 does not answer", during("Creation", "demo-0"), "", starting)
 

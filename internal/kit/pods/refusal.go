@@ -14,8 +14,11 @@ var (
 	limitRefusal = regexp.MustCompile(`(\S+) usage per Container is \S+, but (limit|request) is ([\w.]+)`)
 )
 
-// IsRefusedFor reports whether a result of CreateFailure shows that the container keeps its Pod from being admitted:
-// the refusal names the container or its image, a LimitRange rejects its resources, or the Pod would fit a
+// vagueRefusal matches a policy's refusal that may concern any container, or whose end was cut off.
+var vagueRefusal = regexp.MustCompile(`(?i)containers/|image|(\.\.\.|…)$`)
+
+// IsRefusedFor reports whether a result of CreateFailure shows that the container may keep its Pod from being admitted:
+// the refusal names the container or concerns some image, a LimitRange rejects its resources, or the Pod would fit a
 // ResourceQuota without it.
 func IsRefusedFor(failure string, container corev1.Container) bool {
 	if container.Name == "" {
@@ -25,13 +28,15 @@ func IsRefusedFor(failure string, container corev1.Container) bool {
 		return fitsWithout(container, parseAmounts(quota[1]), parseAmounts(quota[2]), parseAmounts(quota[3]))
 	}
 
-	for _, limit := range limitRefusal.FindAllStringSubmatch(failure, -1) {
+	limits := limitRefusal.FindAllStringSubmatch(failure, -1)
+	for _, limit := range limits {
 		own := amountOf(container, limit[2]+"s."+limit[1])
 		if rejected, err := resource.ParseQuantity(limit[3]); err == nil && own.Equal(rejected) {
 			return true
 		}
 	}
-	return strings.Contains(failure, container.Name) || strings.Contains(failure, container.Image)
+	isNamed := strings.Contains(failure, container.Name) || strings.Contains(failure, container.Image)
+	return isNamed || len(limits) == 0 && vagueRefusal.MatchString(failure)
 }
 
 func fitsWithout(container corev1.Container, requested, used, limited map[string]resource.Quantity) bool {

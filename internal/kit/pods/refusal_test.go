@@ -24,6 +24,7 @@ func TestRefusalIsBlamedOnlyOnTheContainerThatCausesIt(t *testing.T) {
 		"minimum memory usage per Container is 64Mi, but request is 32Mi":                             true,
 		"failed quota: team: must specify requests.cpu for: scrub-store":                              true,
 		"denied the request: example.com/controller:1 is not signed":                                  true,
+		"denied the request: rule failed at path /spec/containers/2/image/":                           true,
 		"denied the request: the label team is required":                                              false,
 	} {
 		if got := IsRefusedFor(failure, sidecar); got != want {

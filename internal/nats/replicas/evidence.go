@@ -134,6 +134,9 @@ func (e Evidence) Discards(server string) uint64 {
 		if e.hasUnexplainedDeletions(kept, other) {
 			lost = lost.Union(e.readable(other).Without(e.readable(kept)))
 		}
+		if e.Group.hasOtherSize(kept, other) { // any of its messages can be the one that differs
+			lost = lost.Union(e.readable(other))
+		}
 	}
 	return lost.Count()
 }

@@ -83,7 +83,7 @@ func TestNatsClusterNeverWidensIsolation(t *testing.T) {
 	f.awaitIdle("demo")
 	reported = f.await("status demo", 0, "do not separate tenants")
 	f.Expect(reported.String()).NotTo(gomega.ContainSubstring(closed[0]))
-	f.expect("audit demo", cli.ExitNo, "do not separate tenants")
+	f.expect("audit demo --all", cli.ExitNo, "do not separate tenants")
 }
 
 func TestReadOnlySessionCannotChangeAStream(t *testing.T) {

@@ -475,7 +475,7 @@ func TestDecide(t *testing.T) {
 				f.own["g-storage-2"] = func(v *View) { v.Layout.Version = 3 }
 				return f
 			},
-			want: expected{gates: []string{"LayoutAgreed: g-storage-2 reports version 3, but g-storage-0 reports version 4"}},
+			want: expected{gates: []string{"LayoutAgreed: g-storage-2 has layout version 3, but g-storage-0 has version 4"}},
 		},
 		"members disagree on a role": {
 			given: func() *fixture {

@@ -185,7 +185,7 @@ func checkSameLayout(v view) wait.Wait {
 		switch {
 		case !known: // reported by GateAnswers
 		case seen.Layout.Version != v.layout.Version:
-			found.Add(node.Name, fmt.Sprintf("%s reports version %d, but %s reports version %d", node.Name,
+			found.Add(node.Name, fmt.Sprintf("%s has layout version %d, but %s has version %d", node.Name,
 				seen.Layout.Version, v.writer.Name, v.layout.Version))
 		case !SameRoles(seen.Layout, v.layout):
 			found.Add(node.Name, fmt.Sprintf("%s and %s report version %d with different roles", node.Name,
