@@ -38,7 +38,7 @@ demo: ## Restart NATS and Garage under load and, as root, cut their power; SYSTE
 	@tools/dev/compile.sh 6
 	@$(dev) demo $(started) -system '$(SYSTEM)'
 
-up: ## Start a local cluster with the NATS and Garage operators; SYSTEM=backup adds backups, GARAGE=source drains, HARDENED=1 a strict platform (root)
+up: ## Start a local cluster with the NATS and Garage operators; SYSTEM=backup adds backups, GARAGE=source the newest Garage, HARDENED=1 a strict platform (root)
 	@go -C test/cluster run ./cmd/preflight
 	@echo "Compiling the cluster launcher. The first run takes a few minutes."
 	@go -C test/e2e run ./cmd/up -system '$(SYSTEM)' -garage '$(GARAGE)' $(if $(HARDENED),-hardened) $(ARGS)

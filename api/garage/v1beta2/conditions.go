@@ -144,7 +144,8 @@ const (
 	ReasonUnverifiedPeersBlocked = "UnverifiedPeersBlocked"
 	// ReasonWaitingForStorageRollout (False) means that the drain is waiting for a rollout to finish.
 	ReasonWaitingForStorageRollout = "WaitingForStorageRollout"
-	// ReasonUnsupportedVersion (False) means that the drain requires one minor version of Garage, 2.3 or later.
+	// ReasonUnsupportedVersion (False) means that the members run different minor versions of Garage, or one that
+	// cannot drain safely.
 	ReasonUnsupportedVersion = "UnsupportedVersion"
 	// ReasonUnsupportedStorage (False) means that the drain cannot verify the node's database or scan its volumes.
 	ReasonUnsupportedStorage = "UnsupportedStorage"

@@ -262,13 +262,10 @@ var shapes = map[string]shape{
 		optional: "hostname addr draining dataPartition metadataPartition",
 		ignored:  "garageFeatures rustVersion isUp",
 	},
-	"statistics before 2.3": {call: get((*Client).GetNodeStatistics), body: of(`{"freeform":"text"}`),
-		want: Answer[NodeStatistics]{
-			Node: nodeA, Value: NodeStatistics{
-				Tables: notReported[map[string]TableStatistics]("tableStats"),
-				Blocks: notReported[BlockStatistics]("blockManagerStats"),
-			},
-		}},
+	"statistics before 2.3": {
+		call: get((*Client).GetNodeStatistics), body: of(`{"freeform":"text"}`),
+		want: Answer[NodeStatistics]{Node: nodeA, Value: parseStatistics("text")},
+	},
 	"statistics since 2.3": {call: get((*Client).GetNodeStatistics),
 		body: of(`{"freeform":"","tableStats":[{"tableName":"object","items":1,"merkleItems":2,"merkleQueueLen":3,` +
 			`"insertQueueLen":4,"gcQueueLen":5}],"blockManagerStats":{"rcEntries":6,"resyncQueueLen":7,"resyncErrors":8}}`),

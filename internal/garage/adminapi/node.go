@@ -49,10 +49,10 @@ func (c *Client) GetNodeInfo(ctx context.Context) (Answer[NodeInfo], error) {
 }
 
 // NodeStatistics has a node's table and block counts. They are exact on LMDB and SQLite, and approximate on Fjall.
+// Before Garage 2.3 they come from a text, and are unknown if that is not understood.
 type NodeStatistics struct {
-	// Tables is keyed by table name, such as "block_ref". It is unknown before Garage 2.3.
+	// Tables is keyed by table name, such as "block_ref".
 	Tables fact.Fact[map[string]TableStatistics]
-	// Blocks are unknown before Garage 2.3.
 	Blocks fact.Fact[BlockStatistics]
 }
 
@@ -76,22 +76,22 @@ type BlockStatistics struct {
 func (c *Client) GetNodeStatistics(ctx context.Context) (Answer[NodeStatistics], error) {
 	op := readCall("GetNodeStatistics", nil).within(countTimeout)
 	return invokeNode(ctx, c, op, nil, func(o *object) NodeStatistics {
-		required[string](o, "freeform") // the only field in all versions; rejects unrelated responses
-		statistics := NodeStatistics{Blocks: maybeNested(o, "blockManagerStats", func(o *object) BlockStatistics {
-			return BlockStatistics{
-				RCEntries:    required[uint64](o, "rcEntries"),
-				ResyncQueue:  required[uint64](o, "resyncQueueLen"),
-				ResyncErrors: required[uint64](o, "resyncErrors"),
-			}
-		})}
-		rows := maybe[json.RawMessage](o, "tableStats")
-		if text, known := rows.Get(); known {
-			statistics.Tables = fact.Known(readTables(o, text))
-		} else {
-			statistics.Tables = fact.Unknown[map[string]TableStatistics](rows.Why())
+		freeform := required[string](o, "freeform") // the only field in all versions; rejects unrelated responses
+		blocks := maybeNested(o, "blockManagerStats", readBlockStatistics)
+		rows, hasRows := maybe[json.RawMessage](o, "tableStats").Get()
+		if !hasRows {
+			return parseStatistics(freeform)
 		}
-		return statistics
+		return NodeStatistics{Tables: fact.Known(readTables(o, rows)), Blocks: blocks}
 	})
+}
+
+func readBlockStatistics(o *object) BlockStatistics {
+	return BlockStatistics{
+		RCEntries:    required[uint64](o, "rcEntries"),
+		ResyncQueue:  required[uint64](o, "resyncQueueLen"),
+		ResyncErrors: required[uint64](o, "resyncErrors"),
+	}
 }
 
 // readTables rejects an empty list, which could otherwise be mistaken for a fully drained node.

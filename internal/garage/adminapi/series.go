@@ -19,3 +19,14 @@ func (n NodeInfo) Series() (string, bool) {
 	}
 	return "", false
 }
+
+// HidesFailedWrites reports whether the node runs Garage before 2.3. Those versions acknowledge a block that they could
+// not write completely, as on a full disk, and keep the truncated file. A build without a version number is judged by
+// its hostname, which GetNodeInfo reports since the same release.
+func (n NodeInfo) HidesFailedWrites() bool {
+	if version, known := n.Version.Get(); known {
+		return version.Compare(Version{Major: 2, Minor: 3}) < 0
+	}
+	_, hasHostname := n.Hostname.Get()
+	return commitBuild.MatchString(n.GarageVersion) && !hasHostname
+}

@@ -58,12 +58,12 @@ func (l fixture) untilEmpty(i int) {
 	l.Helper()
 	lastRepair := l.now()
 	l.within(5*time.Minute, "no row refers to a block", func() bool {
-		rows, _, known := l.rows(i)
-		if known && rows > 0 && l.now().Sub(lastRepair) > 15*time.Second {
+		rows, _ := l.rows(i)
+		if rows > 0 && l.now().Sub(lastRepair) > 15*time.Second {
 			must.Return(l.client(i).LaunchRepairOperation(l.Context(), adminapi.RepairTables))(l)
 			lastRepair = l.now()
 		}
-		return known && rows == 0
+		return rows == 0
 	})
 }
 
@@ -94,14 +94,10 @@ func settlesWithBlocksLeft(l fixture) {
 	}
 }
 
-// idleWithBlocksLeft shows a clean repair and an idle worker ten minutes before the first block is deleted. Row counts
-// are unavailable before Garage 2.3.
+// idleWithBlocksLeft shows a clean repair and an idle worker ten minutes before the first block is deleted.
 func idleWithBlocksLeft(l fixture) {
 	has := l.onDisk(3)
-	_, _, counts := l.rows(3)
-	if counts {
-		l.untilEmpty(3)
-	}
+	l.untilEmpty(3)
 	worker := l.repaired(3, adminapi.RepairBlocks)
 	if worker.Errors > 0 {
 		l.Errorf("worker.Errors = %v, want 0", worker.Errors)
@@ -110,7 +106,7 @@ func idleWithBlocksLeft(l fixture) {
 		l.Errorf("worker.LastError = %+v, want nil", worker.LastError)
 	}
 	l.eventually("the worker is idle", func() bool { return l.idle(3) })
-	if _, queue, _ := l.rows(3); counts && queue == 0 || l.onDisk(3) != has {
+	if _, queue := l.rows(3); queue == 0 || l.onDisk(3) != has {
 		l.Errorf("after a clean repair, with an idle worker: %d in the queue, %d of %d blocks", queue, l.onDisk(3), has)
 	}
 
@@ -132,7 +128,7 @@ func blocksAreDeleted(l fixture) {
 	l.Logf("the blocks were gone %s after the rows", l.now().Sub(empty).Round(time.Second))
 
 	l.within(block+pull, "the queue is empty", func() bool {
-		_, queue, _ := l.rows(3)
+		_, queue := l.rows(3)
 		return queue == 0
 	})
 	if failed := must.Return(l.client(3).ListBlockErrors(l.Context()))(l).

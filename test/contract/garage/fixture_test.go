@@ -319,23 +319,23 @@ func (l fixture) repaired(i int, repair adminapi.Repair) adminapi.Worker {
 	return worker
 }
 
-// rows returns the row count of the tables that reference blocks, and the resync queue length. Both are unknown before
-// Garage 2.3. Counter tables are excluded because a repair cannot trigger their sync.
-func (l fixture) rows(i int) (rows uint64, queue uint64, known bool) {
+// rows returns the row count of the tables that reference blocks, and the resync queue length. Counter tables are
+// excluded because a repair cannot trigger their sync.
+func (l fixture) rows(i int) (rows, queue uint64) {
 	l.Helper()
 	value := must.Return(l.client(i).GetNodeStatistics(l.Context()))(l).Value
 
-	tables, known := value.Tables.Get()
+	tables, _ := value.Tables.Get()
 	for _, name := range []string{"object", "version", "block_ref"} {
 		table, has := tables[name]
-		if known && !has {
+		if !has {
 			l.Fatalf("node %d has no table %s: %v", i, name, slices.Sorted(maps.Keys(tables)))
 		}
 		rows += table.Items
 	}
 
 	blocks, _ := value.Blocks.Get()
-	return rows, blocks.ResyncQueue, known
+	return rows, blocks.ResyncQueue
 }
 
 // awaitMerkleTrees waits until all rows are in the Merkle trees. A row that enters the tree late stays on a removed

@@ -31,7 +31,7 @@ func freshRows() []group {
 			run: nodesAnswerForThemselves,
 		},
 		{name: "since 2.4 a node reports its address and disk space", calls: "GetNodeInfo", run: extendedNodeInfo},
-		{name: "statistics missing from a version are unknown", calls: "GetNodeStatistics", run: unknownByVersion},
+		{name: "every version reports its counts", calls: "GetNodeStatistics", run: countsOfEmptyNode},
 		{name: "the nodes know each other", calls: "GetClusterStatus", run: nodesKnowEachOther},
 		{
 			name: "health without a layout depends on the version", calls: "GetClusterHealth",
@@ -105,18 +105,18 @@ func extendedNodeInfo(l fixture) {
 	}
 }
 
-func unknownByVersion(l fixture) {
+func countsOfEmptyNode(l fixture) {
 	value := must.Return(l.client(0).GetNodeStatistics(l.Context()))(l).Value
 	tables, known := value.Tables.Get()
 	blocks, alsoKnown := value.Blocks.Get()
-	if known == l.before(before23) || alsoKnown == l.before(before23) {
-		l.Errorf("tables are known: %t, blocks: %t", known, alsoKnown)
+	if !known || !alsoKnown {
+		l.Fatalf("tables are known: %t, blocks: %t", known, alsoKnown)
 	}
-	if known && (blocks != adminapi.BlockStatistics{}) {
+	if blocks != (adminapi.BlockStatistics{}) {
 		l.Errorf("an empty node has %+v", blocks)
 	}
 	for _, name := range []string{"object", "version", "block_ref"} {
-		if table, there := tables[name]; known && (!there || table.Items != 0) {
+		if table, there := tables[name]; !there || table.Items != 0 {
 			l.Errorf("an empty node has in table %s: %+v", name, table)
 		}
 	}

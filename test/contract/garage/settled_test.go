@@ -129,10 +129,10 @@ func idleIsNotEmpty(l fixture) {
 		length, _ := worker.QueueLength.Get()
 		return worker.State == adminapi.WorkerIdle && length > 0
 	})
-	l.eventually("the statistics, if available, show a queue", func() bool {
+	l.eventually("the statistics show a queue", func() bool {
 		must.Succeed(l, l.store(l.T, 1))
-		_, queue, known := l.rows(0)
-		return !known || queue > 0
+		_, queue := l.rows(0)
+		return queue > 0
 	})
 }
 

@@ -60,7 +60,7 @@ func (l *fixture) clusterWithObjects(
 	changes ...func(*v1beta2.GarageCluster),
 ) (*v1beta2.GarageCluster, map[string][]byte, realgarage.Bucket) {
 	l.Helper()
-	realgarage.NeedsTestBuild(l.TB) // Garage 2.2 does not report its table queues
+	realgarage.NeedsTestBuild(l.TB) // a drain or migration waits for its short delays
 	cluster := l.cluster(slices.Insert(changes, 0, l.withToken(), func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Storage.Replicas = new(int32(4))
 		cluster.Spec.Storage.PVCRetentionPolicy = &v1beta2.PVCRetentionPolicy{WhenScaled: v1beta2.RetentionDelete}

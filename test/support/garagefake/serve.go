@@ -197,7 +197,7 @@ func (n *node) draining(id string, storing bool) bool {
 var tables = []string{"object", "version", "block_ref"}
 
 func (n *node) getStatistics([]byte) (any, error) {
-	statistics := object{"freeform": "text"}
+	statistics := object{"freeform": n.statisticsText()}
 	if n.cluster.minor < 3 {
 		return statistics, nil
 	}
@@ -215,6 +215,17 @@ func (n *node) getStatistics([]byte) (any, error) {
 		"rcEntries": len(n.rows) + len(n.unneeded), "resyncQueueLen": len(n.queue), "resyncErrors": len(n.failed),
 	}
 	return statistics, nil
+}
+
+// statisticsText returns the counts as text, which is their only form before 2.3.
+func (n *node) statisticsText() string {
+	var rows strings.Builder
+	for _, table := range tables {
+		fmt.Fprintf(&rows, "  %s  %d  %[2]d  0  0  0\n", table, len(n.rows))
+	}
+	return fmt.Sprintf("\nTable stats:\n  Table  Items  MklItems  MklTodo  InsQueue  GcTodo\n%s\nBlock manager stats:\n"+
+		"  number of RC entries:  %d (~= number of blocks)\n  resync queue length:  %d\n  blocks with resync errors:  %d\n",
+		&rows, len(n.rows)+len(n.unneeded), len(n.queue), len(n.failed))
 }
 
 func (n *node) repair(body []byte) (any, error) {

@@ -36,7 +36,7 @@ type Size struct {
 	Tombstones uint64
 }
 
-// SizeOf sums up the statistics. The result is unknown before Garage 2.3.
+// SizeOf sums up the statistics. The result is unknown if they are.
 func SizeOf(statistics adminapi.NodeStatistics) fact.Fact[Size] {
 	tables, hasTables := statistics.Tables.Get()
 	blocks, hasBlocks := statistics.Blocks.Get()

@@ -217,7 +217,7 @@ func (p *proof) awaitHandover() stepResult {
 // hasHandedOver reports whether a node without block errors has no deletion queued. If its counts are not exact, its
 // resync workers must instead be idle after the last deletion is due.
 func (p *proof) hasHandedOver(state MemberState) bool {
-	if isCounted(state) {
+	if hasExactCounts(state) {
 		blocks, known := state.Statistics.Blocks.Get()
 		return known && blocks.ResyncQueue+adminapi.BufferedBlocks(state.Workers) == 0
 	}
@@ -226,8 +226,6 @@ func (p *proof) hasHandedOver(state MemberState) bool {
 	allIdle := len(workers) > 0 && !slices.ContainsFunc(workers, isBusy)
 	return allIdle && !p.now.Before(lastDeletionDue)
 }
-
-func isCounted(state MemberState) bool { return !predatesCounts(state) && hasExactCounts(state) }
 
 // formerOwners returns the members that regain their roles, and all other members that have lost a role. A block of
 // such a member can be assigned to a returning node, which declines the block until it has the reference.
@@ -249,7 +247,7 @@ func (p *proof) formerOwners() []*Member {
 func (p *proof) countedOwners() []*Member {
 	return slices.DeleteFunc(p.formerOwners(), func(m *Member) bool {
 		state, known := m.State.Get()
-		return !known || !isCounted(state)
+		return !known || !hasExactCounts(state)
 	})
 }
 

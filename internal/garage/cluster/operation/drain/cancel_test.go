@@ -373,13 +373,6 @@ func TestRoleIsRestoredAfterPostponedFetches(t *testing.T) {
 			at:    PhaseMovingMetadata,
 			moved: uncounted(func(s *MemberState) { s.Info.DBEngine = "Fjall" }),
 		},
-		"the source reports no counts": {
-			at: PhaseMovingMetadata,
-			moved: uncounted(func(s *MemberState) {
-				version("2.2.0")(s)
-				s.Statistics.Tables = fact.Unknown[map[string]adminapi.TableStatistics]("absent")
-			}),
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := cancelAt(t, c.at)

@@ -281,7 +281,6 @@ func TestPreflightBlocks(t *testing.T) {
 			change: func(w *Input) { w.Busy = fact.Known("a rollout is under way") },
 			gates:  []wait.Gate{GateTurn},
 		},
-		"an old version": {change: func(w *Input) { editAll(w, version("2.2.0")) }, gates: []wait.Gate{GateVersions}},
 		"no version": {
 			change: func(w *Input) { editState(w, 2, version("git:abc")) },
 			gates:  []wait.Gate{GateVersions},

@@ -74,7 +74,7 @@ func TestPreflightNeedsFreeSpace(t *testing.T) {
 }
 
 func TestManualRemovalIsOfferedOnlyIfFreeSpaceAloneBlocks(t *testing.T) {
-	for version, offered := range map[string]bool{"v2.4.1": true, "v2.2.0": false, "git:23647ad-modified": false} {
+	for version, offered := range map[string]bool{"v2.4.1": true, "git:23647ad-modified": false} {
 		w := newInput()
 		editAll(&w, func(s *MemberState) {
 			s.Info.Version = adminapi.ParseVersion(version)

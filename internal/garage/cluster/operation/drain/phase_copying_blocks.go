@@ -190,10 +190,8 @@ func blockErrors(name string, state MemberState) []string {
 	var why []string
 	blocks, known := state.Statistics.Blocks.Get()
 	failed := max(int(blocks.ResyncErrors), len(state.BlockErrors), adminapi.ExcessBlockErrors(state.Workers))
-	// The list has the errors that the statistics count, and also fails if the database does.
-	listSuffices := state.SlowCount || predatesCounts(state)
 	switch {
-	case !known && !listSuffices:
+	case !known && !state.SlowCount: // the list has the errors that the statistics count, and fails if the database does
 		why = append(why, name+": "+state.Statistics.Blocks.Why())
 	case failed > state.Dangling || adminapi.AwaitsRetry(state.Workers, state.Dangling):
 		why = append(why, name+" has blocks that failed to resync")

@@ -25,7 +25,8 @@ var (
 	GateTurn = wait.Gate{
 		Name: "NoOtherOperation", Patience: wait.Delegated, Reason: v1beta2.ReasonWaitingForStorageRollout,
 	}
-	// GateVersions waits for all members to run one minor version of Garage that reports row counts.
+	// GateVersions waits for all members to run one minor version of Garage, which with replication factor 1 must be
+	// 2.3 or later.
 	GateVersions = wait.Gate{Name: "OneMinorVersion", Reason: v1beta2.ReasonUnsupportedVersion}
 	// GateEngine waits for the user to cancel the drain of a node whose database cannot count its rows.
 	GateEngine = wait.Gate{Name: "ExactCounts", Reason: v1beta2.ReasonUnsupportedStorage}
@@ -244,20 +245,8 @@ func checkPeers(p *proof) wait.Wait {
 		"spec.layoutManagement.drain.unverifiedPeersPolicy to AssumeConsistent"))
 }
 
-// minVersion is the first Garage release that reports table row counts.
-var minVersion = adminapi.Version{Major: 2, Minor: 3}
-
-// predatesCounts reports whether the member's Garage is too old to report row and block counts. A build without a
-// version number is judged by its response.
-func predatesCounts(state MemberState) bool {
-	if version, known := state.Info.Version.Get(); known {
-		return version.Compare(minVersion) < 0
-	}
-	_, counts := state.Statistics.Tables.Get()
-	return !counts && !state.SlowCount
-}
-
-// checkVersions blocks unless all members run the same minor version, and that version reports row counts.
+// checkVersions blocks unless all members run the same minor version, and report their row counts. With one replica,
+// they must also report a block that they fail to write, because the source then deletes the only intact file.
 func checkVersions(p *proof) wait.Wait {
 	var (
 		found              layout.Findings
@@ -267,12 +256,15 @@ func checkVersions(p *proof) wait.Wait {
 	for _, m := range p.members() {
 		state, responded := m.State.Get()
 		series, known := state.Info.Series()
+		_, hasCounts := state.Statistics.Tables.Get()
 		switch {
 		case !responded: // reported by GateAnswers
 		case !known:
 			found.Add(m.Name, m.Name+": "+state.Info.Version.Why())
-		case predatesCounts(state):
-			found.Add(m.Name, fmt.Sprintf("%s runs Garage %s, which reports no row counts", m.Name, series))
+		case !hasCounts && !state.SlowCount:
+			found.Add(m.Name, m.Name+": "+state.Statistics.Tables.Why())
+		case p.Factor <= 1 && state.Info.HidesFailedWrites():
+			found.Add(m.Name, m.Name+" runs Garage before 2.3, which can lose the only replica of a block on a full disk")
 		case first == "":
 			first = m.Name
 			firstSeries = series
@@ -281,7 +273,7 @@ func checkVersions(p *proof) wait.Wait {
 		}
 	}
 
-	return found.At(GateVersions).With(wait.EditSpec("Set spec.image to Garage 2.3 or later; " +
+	return found.At(GateVersions).With(wait.EditSpec("Set spec.image to one release of Garage, 2.3 or later; " +
 		"the drain starts after the rollout. If it has already started, cancel it first"))
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func withoutVersionNumber(s *MemberState) {
@@ -19,25 +20,37 @@ func TestBuildWithoutVersionNumberDrainsIfItReportsCounts(t *testing.T) {
 	d.expect(0, PhaseRemovingRole, "")
 }
 
-func TestOldGarageCannotDrainButRegainsRemovedRole(t *testing.T) {
-	d := &driver{T: t, w: newInput(), now: start}
-	editAll(&d.w, func(s *MemberState) {
-		withoutVersionNumber(s)
-		s.Statistics = adminapi.NodeStatistics{}
-	})
-	d.expect(0, PhasePreflight, "", GateVersions)
+func TestGarageBefore23DrainsUnlessItHasTheOnlyReplica(t *testing.T) {
+	for name, tc := range map[string]struct {
+		version func(*MemberState)
+		factor  int
+		refused bool
+	}{
+		"2.0 with two replicas":     {version: version("2.0.0"), factor: 2, refused: false},
+		"2.2 with one replica":      {version: version("2.2.0"), factor: 1, refused: true},
+		"a commit with one replica": {version: withoutVersionNumber, factor: 1, refused: true},
+		"2.3 with one replica":      {version: version("2.3.0"), factor: 1, refused: false},
+	} {
+		in := newInput()
+		in.Factor = tc.factor
+		editAll(&in, tc.version)
 
-	editAll(&d.w, applied)
-	d.w.Request = nil
-	d.w.Lost = &Request{Name: "g-3", ID: id(source), Role: role}
-	editState(&d.w, 0, func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{}} })
-	d.expect(0, PhaseCancelling, "", layout.GateErrors)
+		plan := Decide(in, start)
 
-	editState(&d.w, 0, func(s *MemberState) { s.BlockErrors = nil })
-	d.expect(0, PhaseCancelling, "")
-	d.expect(0, PhaseCancelling, Launch, GateCopied)
+		if refused := wait.Has(plan.Gates, GateVersions); refused != tc.refused {
+			t.Errorf("%s: gates = %v, want a refusal: %t", name, plan.Gates, tc.refused)
+		}
+	}
+}
 
-	editAll(&d.w, repaired(3))
-	d.expect(0, PhaseCancelling, "", GateCopied)
-	d.expect(time.Minute, PhaseCancelling, RestoreRole)
+func TestUnreadableCountsBlockADrain(t *testing.T) {
+	unreadable := func(s *MemberState) { s.Statistics = adminapi.NodeStatistics{} }
+
+	before := &driver{T: t, w: newInput(), now: start}
+	editState(&before.w, source, unreadable)
+	before.expect(0, PhasePreflight, "", GateVersions, layout.GateErrors)
+
+	during := advanceTo(t, PhaseFinalCheck)
+	editState(&during.w, source, unreadable)
+	during.expect(time.Second, PhaseMovingMetadata, "", layout.GateAnswers)
 }

@@ -702,3 +702,24 @@ func TestNodesKeepRunningIfATaskPodWouldBeRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestGarageBefore23MigratesToAnyFactorButOne(t *testing.T) {
+	for name, tc := range map[string]struct {
+		version string
+		factor  int32
+		refused bool
+	}{
+		"2.2 to factor 1": {version: "2.2.0", factor: 1, refused: true},
+		"2.2 to factor 2": {version: "2.2.0", factor: 2, refused: false},
+		"2.3 to factor 1": {version: "2.3.0", factor: 1, refused: false},
+	} {
+		runs := reports(func(p *observe.Process) { p.Info.Version = adminapi.ParseVersion(tc.version) })
+		in := inputIn(v1beta2.FactorValidating, specFactor(tc.factor), runs)
+
+		closed := wait.Check(in, specChecks...)
+
+		if refused := wait.Has(closed, GateSupported); refused != tc.refused {
+			t.Errorf("%s: gates = %v, want a refusal: %t", name, closed, tc.refused)
+		}
+	}
+}

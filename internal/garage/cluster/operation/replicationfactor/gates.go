@@ -35,7 +35,7 @@ var (
 	GateSpace = wait.Gate{Name: "EnoughSpace"}
 	// GateAdmitted waits for the API server to admit the Pods that purge the layout.
 	GateAdmitted = wait.Gate{Name: "TaskPodsAdmitted", Patience: time.Minute}
-	// GateStatistics waits for a version of Garage that reports the statistics that a migration needs.
+	// GateStatistics waits for a build of Garage whose statistics the operator can read.
 	GateStatistics = wait.Gate{Name: "StatisticsReported"}
 	// GateSnapshots waits for every storage node to write a metadata snapshot.
 	GateSnapshots = wait.Gate{Name: "MetadataSnapshots", Patience: time.Hour}
@@ -50,7 +50,9 @@ var (
 const forceSuffix = ",force"
 
 // specChecks need no running node, and are repeated until the purge begins.
-var specChecks = []func(Input) wait.Wait{Input.checkConfirmed, Input.checkSupported, Input.checkEnoughNodes}
+var specChecks = []func(Input) wait.Wait{
+	Input.checkConfirmed, Input.checkSupported, Input.checkOnlyReplica, Input.checkEnoughNodes,
+}
 
 // liveChecks need the running nodes, and must pass before those stop.
 var liveChecks = []func(Input) wait.Wait{
@@ -117,6 +119,18 @@ func (in Input) checkConfirmed() wait.Wait {
 	return GateConfirmed.If(!in.confirmation("").Given() && !in.forced(),
 		"the migration stops all nodes, and is not confirmed").
 		With(restoreFactor, in.confirmation("").Remedy("Or accept the downtime"))
+}
+
+// checkOnlyReplica blocks a migration to factor 1 if a node could acknowledge a block that it has failed to write. The
+// other nodes would then delete their intact files.
+func (in Input) checkOnlyReplica() wait.Wait {
+	names := in.Nodes.NamesWhere(func(node observe.Node) bool {
+		process, _ := in.Processes.Of(node.Name()).Get()
+		return process.Info.HidesFailedWrites()
+	})
+	return GateSupported.If(render.DesiredFactor(in.Cluster) == 1 && len(names) > 0,
+		"Garage before 2.3 can lose the only replica of a block on a full disk").
+		On(names...).With(restoreFactor, wait.EditSpec("Or first upgrade to Garage 2.3 or later"))
 }
 
 func (in Input) checkSupported() wait.Wait {

@@ -312,7 +312,7 @@ func (m *Memory) query(
 
 		statistics, err := m.Counters.Of(node).Count(ctx, process, api.GetNodeStatistics)
 		if errors.Is(err, observe.ErrSlowCount) {
-			statistics.Value, err = queuesOfWorkers(ctx, api, process.Info)
+			statistics.Value, err = queuesOfWorkers(ctx, api)
 		}
 		if err != nil {
 			return layout.GateAnswers.Closedf("did not report its statistics: %v", err).On(node.Name())
@@ -335,14 +335,8 @@ func (m *Memory) query(
 }
 
 // queuesOfWorkers stands in for the statistics of a node that is slow to count. It has only the failed blocks and the
-// queued rows, which the workers report too. A version without statistics gets none, so that its speed decides nothing.
-func queuesOfWorkers(
-	ctx context.Context, api *adminapi.Client, info adminapi.NodeInfo,
-) (adminapi.NodeStatistics, error) {
-	if _, hasStatistics := info.Hostname.Get(); !hasStatistics { // both are new in Garage 2.3
-		return adminapi.NodeStatistics{}, nil
-	}
-
+// queued rows, which the workers report too.
+func queuesOfWorkers(ctx context.Context, api *adminapi.Client) (adminapi.NodeStatistics, error) {
 	workers, err := api.ListWorkers(ctx)
 	var blocks adminapi.BlockStatistics
 	if adminapi.MayHaveBlockErrors(workers.Value) {
@@ -352,8 +346,9 @@ func queuesOfWorkers(
 	return adminapi.NodeStatistics{Blocks: fact.Known(blocks), Tables: fact.Known(tables)}, err
 }
 
-var noStatistics = GateStatistics.Closed("reports no statistics, which need Garage 2.3 or later").
-	With(wait.EditSpec("Set spec.image to Garage 2.3 or later"))
+func noStatistics(why string) wait.Wait {
+	return GateStatistics.Closed("reports no counts: " + why).With(wait.EditSpec("Set spec.image to a release of Garage"))
+}
 
 // checkBlockErrors reports resync errors, which would keep the migration from completing.
 func (m *Memory) checkBlockErrors(
@@ -362,7 +357,7 @@ func (m *Memory) checkBlockErrors(
 	blocks, known := statistics.Blocks.Get()
 	switch {
 	case !known:
-		return noStatistics
+		return noStatistics(statistics.Blocks.Why())
 	case blocks.ResyncErrors == 0:
 		return wait.Wait{}
 	}
@@ -386,7 +381,7 @@ func (m *Memory) checkBlockErrors(
 func checkRowsIndexed(_ context.Context, _ *adminapi.Client, statistics adminapi.NodeStatistics) wait.Wait {
 	tables, known := statistics.Tables.Get()
 	if !known {
-		return noStatistics
+		return noStatistics(statistics.Tables.Why())
 	}
 
 	for _, table := range tables {
