@@ -52,6 +52,7 @@ var garageSteps = map[string]coverage{
 	"drainNode":           {by: "drain.Decide"},
 	"syncWorkloads":       {by: "previewMembers"},
 	"syncPools":           {by: "pools.Preview"},
+	"stopPoolMember":      {by: "outofservice.Preview"},
 	"runCommands":         {by: "commands.Preview"},
 	"changeLayout":        {by: "previewRoles"},
 	"tuneWorkers":         {by: "housekeeping.PreviewWorkers"},

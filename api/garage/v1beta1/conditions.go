@@ -10,6 +10,17 @@ const (
 	ConditionCycling = "Cycling"
 	// ConditionSuspended is True while maintenance mode suspends changes to the node. It is absent otherwise.
 	ConditionSuspended = "Suspended"
+	// ConditionOutOfService reports whether a pool member has stopped, so that its disks can be serviced. It is absent
+	// unless the GarageCluster's annotation node-local-out-of-service names the member.
+	ConditionOutOfService = "OutOfService"
+)
+
+// Reasons for the OutOfService condition.
+const (
+	// ReasonStopped (True) means that no Pod uses the member's disks.
+	ReasonStopped = "Stopped"
+	// ReasonStopPending (False) means that the member's Pod still exists.
+	ReasonStopPending = "StopPending"
 )
 
 // Reasons for the Suspended condition.

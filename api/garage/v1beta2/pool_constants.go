@@ -23,6 +23,11 @@ const (
 	AnnotationRecoveryNodeID = "garage.rajsingh.info/node-local-pool-recovery-node-id"
 	// AnnotationPoolRetiring is "true" on a pool GarageNode that the operator will delete once it is drained.
 	AnnotationPoolRetiring = "garage.rajsingh.info/node-local-pool-retiring"
+	// AnnotationOutOfService stops one pool member, so that its disks can be serviced. The member keeps its role.
+	//   - On: GarageCluster
+	//   - Value: `POOL/NODE`, the names of the pool and of the Kubernetes Node
+	//   - Cancel: Remove it, which starts the member again
+	AnnotationOutOfService = "garage.rajsingh.info/node-local-out-of-service"
 
 	// SchedulingGateActivation keeps a pool Pod from starting until no other Pod can be using its disks.
 	SchedulingGateActivation = "garage.rajsingh.info/node-local-pool-activation"

@@ -68,6 +68,8 @@ func (c *Cluster) evaluate(node string, group redundancy.Group) {
 	switch {
 	case len(group.Loss) > 0:
 		c.add(Unsafe, "Discards data that is only in the Pod", group.Loss.Phrases()...)
+	case group.Refusal != "":
+		c.add(Unsafe, group.Refusal)
 	case group.Unknown != "":
 		c.add(Unknown, group.Unknown)
 	case remaining >= group.Quorum:

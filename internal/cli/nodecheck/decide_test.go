@@ -45,6 +45,11 @@ func TestVerdict(t *testing.T) {
 			want:     Unknown,
 			message:  "no reply",
 		},
+		"refused whatever the count": {
+			clusters: groups{{Members: raft("n", "x", "y").Members, Replicas: 3, Quorum: 2, Refusal: "b is out of service"}},
+			want:     Unsafe,
+			message:  "out of service",
+		},
 		"unsafe beats unknown":  {clusters: groups{raft("n"), unknown(raft("n"))}, want: Unsafe},
 		"remote members":        {clusters: groups{raft("n", "", "")}, want: Safe, message: "2 of 3"},
 		"two sites on one Node": {clusters: groups{raft("n", "", ""), raft("", "n", "")}, want: Unsafe, message: "1 of 3"},

@@ -329,6 +329,7 @@ var boilerplate = regexp.MustCompile(`^.*strict decoding error: |^\S+ "[^"]*" is
 
 var colors = map[preview.Action]view.Color{
 	preview.Restart:   view.Yellow,
+	preview.Stop:      view.Yellow,
 	preview.Drain:     view.Yellow,
 	preview.Remove:    view.Yellow,
 	preview.Replace:   view.Yellow,

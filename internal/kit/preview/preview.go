@@ -21,6 +21,7 @@ const (
 	Update    Action = "Update"
 	Reload    Action = "Reload"
 	Restart   Action = "Restart"
+	Stop      Action = "Stop"
 	Expand    Action = "Expand"
 	Rebalance Action = "Rebalance"
 	Drain     Action = "Drain"

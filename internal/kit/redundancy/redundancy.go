@@ -37,6 +37,8 @@ type Group struct {
 	MinZones int
 	// Unknown, if set, explains why the replicas on these members cannot be counted.
 	Unknown string
+	// Refusal, if set, explains why none of these members may stop, whatever the count.
+	Refusal string
 	// Loss is what deleting a member's Pod discards, because it has no replica on a persistent volume or elsewhere.
 	Loss loss.Loss
 }

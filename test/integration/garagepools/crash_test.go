@@ -83,6 +83,27 @@ func TestCrashesNeverShareAnIdentity(t *testing.T) {
 	t.Logf("%d of %d crashes; not repeated after the first crash: %v", fired, due, f.crashes.Left())
 }
 
+// The drain of a member reads its counts from the text of Garage 2.0, while the operator crashes around each write.
+func TestDrainOnGarage20SurvivesCrashes(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixtureOf(t, "2.0.0")
+	f.bootstrap()
+	f.selectHosts(poolName, intoPool, 3)
+	f.until("the fourth member", func() bool { return len(f.members()) == 4 })
+	f.untilReady()
+	f.injectCrashes(func(crashinject.Call) []crashinject.Ending {
+		return []crashinject.Ending{crashinject.Before, crashinject.After}
+	})
+
+	f.crashes.Begin("drain")
+	f.selectHosts(poolName, outOfPool, 0)
+	f.until("the release of the old Node", func() bool { return f.marks(0) == "" })
+	f.untilReady()
+
+	f.expectMembers(1, 2, 3)
+	f.Expect([]int{f.garage.Blocks(0), f.garage.Blocks(3)}).To(gomega.Equal([]int{0, 4}))
+}
+
 // A leader stalls while it ungates a Pod. Its successor must not ungate a second Pod for the same Node.
 func TestLateRequestCannotStartASecondPod(t *testing.T) {
 	tier.Exhaustive(t)

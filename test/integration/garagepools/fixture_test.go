@@ -55,6 +55,7 @@ type fixture struct {
 	hosts   []string
 	clock   *clocktesting.FakeClock
 	garage  *garagefake.Cluster
+	version string
 	cluster *v1beta2.GarageCluster
 
 	user      *rest.Config
@@ -73,14 +74,20 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
+	return newFixtureOf(t, "2.4.1")
+}
+
+// newFixtureOf imitates the given version of Garage.
+func newFixtureOf(t *testing.T, version string) *fixture {
+	t.Helper()
 	t.Parallel()
 
 	f := &fixture{
 		Fixture: env.NewFixtureIn(t, time.Minute, env.Start(t).PrivilegedNamespace(t)),
-		clock:   clocktesting.NewFakeClock(time.Now()), terminating: map[string]int{},
+		clock:   clocktesting.NewFakeClock(time.Now()), terminating: map[string]int{}, version: version,
 	}
 	var err error
-	f.garage, err = garagefake.New(garagefake.Options{Version: "2.4.1", Nodes: hostCount, Clock: f.clock})
+	f.garage, err = garagefake.New(garagefake.Options{Version: version, Nodes: hostCount, Clock: f.clock})
 	f.Must(err)
 
 	for i := range hostCount {
@@ -127,7 +134,7 @@ func (f *fixture) restartOperator() {
 		Client: c, Live: c, Transport: admin, Clock: f.clock, Pools: discovery.NewDiscoveryClientForConfigOrDie(config),
 		Events:       events.Recorder{Events: &clientevents.FakeRecorder{}},
 		Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
-		DefaultImage: "dxflrs/garage:v2.4.1", ScanImage: "operator",
+		DefaultImage: "dxflrs/garage:v" + f.version, ScanImage: "operator",
 	}
 }
 

@@ -64,6 +64,7 @@ var plannedEdits = []string{
 	"metadata: {annotations: {garage.rajsingh.info/trigger-repair: Tables}}",
 	"metadata: {annotations: {garage.rajsingh.info/trigger-repair: Everything}}",
 	"metadata: {annotations: {garage.rajsingh.info/skip-dead-nodes: 'no'}}",
+	"metadata: {annotations: {garage.rajsingh.info/node-local-out-of-service: a/b}}",
 }
 
 // Each history applies a batch of edits to a healthy cluster, and then reverts it. The model cannot finish a drain, so

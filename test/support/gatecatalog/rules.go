@@ -17,7 +17,7 @@ var delegated = slices.Concat(
 	// Another operation of the same resource has a wait of its own.
 	strings.Fields(`AddedDisksMounted CycleSourceDrained CycleTurn DeletedNodeLeftLayout LostRoleRemoved
 		MetadataComplete NewCATrusted NodeIdle NodeReleased NodesAdded OldCARetired
-		NoOtherOperation OtherReplicasCopied PoolDrainStarted PoolLayoutSettled PoolMemberDrained
+		NoOtherOperation OtherMembersReplicated OtherReplicasCopied PoolDrainStarted PoolLayoutSettled PoolMemberDrained
 		PoolMembersReady PoolReplacementReady PoolRoleFreed RolesKept ScaleDownTurn SiblingDrained
 		SiblingJoined SiblingSynced SiteDrained`),
 	// Another resource has one.

@@ -9,6 +9,9 @@
 // Of a layout change, a rollout and a drain, the one that has written its journal finishes first. Otherwise they run in
 // that order. A layout change that cannot proceed for a long time yields to a rollout.
 //
+// The stop of a pool member waits for the operations that have begun. Its request keeps a rollout or a drain from
+// starting.
+//
 // Each verdict becomes one gate of its operation. The rollout skips that gate for a node that is already down,
 // because a new Pod may be what the other operation is waiting for.
 package arbiter
@@ -28,19 +31,21 @@ const (
 	Retirement
 	Replacement
 	Migration
+	OutOfService
 )
 
 // InProgress returns the state that the persisted journals show. The caller adds what is only pending.
 func InProgress(snap observe.Snapshot) State {
 	return State{
-		Draining:   snap.DrainingNode(),
-		Restarting: snap.Cluster.Status.StorageRollout.GarageNodeName,
-		Recovering: snap.RecoveringNode(),
-		Retiring:   snap.Cluster.IsRetiring(),
+		Draining:     snap.DrainingNode(),
+		Restarting:   snap.Cluster.Status.StorageRollout.GarageNodeName,
+		Recovering:   snap.RecoveringNode(),
+		Retiring:     snap.Cluster.IsRetiring(),
+		OutOfService: snap.OutOfServiceNode(),
 	}
 }
 
-// WhyCannotStart explains why a retirement, replacement or migration must wait for another operation, or returns "".
+// WhyCannotStart explains why the operation must wait for another one, or returns "".
 func (s State) WhyCannotStart(operation Operation) string {
 	busy := cmp.Or(s.Draining, s.Recovering, s.Restarting)
 	switch {
@@ -50,7 +55,7 @@ func (s State) WhyCannotStart(operation Operation) string {
 		return s.ReplacingNode + " is replaced first"
 	case operation == Replacement && s.Retiring:
 		return "the site is retiring, so a replacement would get no role"
-	case operation == Migration && busy != "":
+	case (operation == Migration || operation == OutOfService) && busy != "":
 		return "the drain, recovery or restart of " + busy + " must finish first"
 	case operation == Migration && (s.Layout.Pending || s.Layout.Foreign):
 		return "a layout change must finish first (see status.layoutDiagnosis)"
@@ -75,6 +80,8 @@ type State struct {
 	ReplacingNode string
 	// Retiring is true once the retirement of the site has started.
 	Retiring bool
+	// OutOfService names the pool member that the user wants to be stopped.
+	OutOfService string
 }
 
 // LayoutDemand summarizes the layout plan.
@@ -117,7 +124,10 @@ type Verdict struct {
 // Blockers names the nodes whose drain or restart blocks a layout change.
 type Blockers struct{ Draining, Restarting string }
 
-const layoutFirst = "a pending layout change must be applied first"
+const (
+	layoutFirst = "a pending layout change must be applied first"
+	mustReturn  = " must return to service first"
+)
 
 // Decide returns the verdicts for a layout change, a rollout and a drain.
 func Decide(s State) Verdict {
@@ -146,6 +156,8 @@ func (s State) whyRolloutWaits() string {
 		return ""
 	case s.Draining != "":
 		return s.Draining + " is draining"
+	case s.OutOfService != "":
+		return s.OutOfService + mustReturn
 	case s.Layout.Pending && !s.Layout.yieldsToRollout():
 		return layoutFirst
 	}
@@ -161,6 +173,8 @@ func (s State) whyDrainWaits() string {
 		return "the Pod of " + restarting + " is being replaced"
 	case s.Draining != "":
 		return ""
+	case s.OutOfService != "":
+		return s.OutOfService + mustReturn
 	case s.Rollout.Pending:
 		return "a pending rollout must finish first"
 	case s.Layout.Pending:

@@ -45,6 +45,13 @@ func TestDecide(t *testing.T) {
 		},
 		"staging during a drain":   {state: State{Draining: "d", Layout: staged}, rollout: draining},
 		"drain awaits replacement": {state: State{Draining: "d", Restarting: "r", Layout: staged}, drain: replacing},
+		"a member is out of service": {
+			state:   State{OutOfService: "m", Rollout: outdated},
+			rollout: "m" + mustReturn,
+			drain:   "m" + mustReturn,
+		},
+		"restart precedes a stop": {state: State{OutOfService: "m", Restarting: "r"}, drain: replacing},
+		"drain precedes a stop":   {state: State{OutOfService: "m", Draining: "d"}, rollout: draining},
 		"drain awaits a down node": {
 			state:   State{Draining: "d", Rollout: RolloutDemand{OutOfTurn: "r"}},
 			rollout: draining,

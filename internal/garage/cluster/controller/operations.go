@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/outofservice"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replace"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/retiresite"
@@ -88,6 +89,12 @@ func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
 	plan, out := workload.Run(ctx, r.env, r.snap, r.desired, r.layoutPlan.Idle(), r.keepRunning)
 	r.nameConflict, _ = lists.Lookup(out.Waits, wait.Wait.Blocks)
 	r.out.setWorkload(plan)
+	return out
+}
+
+func (r *reconciliation) stopPoolMember(ctx context.Context) outcome.Outcome {
+	plan, out := outofservice.Run(ctx, r.env, r.snap, &r.memory.otherMembers)
+	r.out.report.OutOfService = &plan
 	return out
 }
 

@@ -129,6 +129,7 @@ func (r *reconciliation) operationSteps() []stepFunc {
 		r.finalizeNodes,
 		r.syncWorkloads,
 		r.syncPools,
+		r.stopPoolMember,
 		r.connectPeersInSpareTime,
 		r.runCommands,
 		r.changeLayout,

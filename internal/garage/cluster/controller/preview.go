@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/commands"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/outofservice"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replace"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/retiresite"
@@ -116,6 +117,7 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	steps := slices.Concat(
 		retirement,
 		pools.Preview(),
+		outofservice.Preview(snap),
 		expansion.Preview(ctx, env, snap),
 		housekeeping.PreviewWorkers(ctx, env, snap),
 		workload.PreviewPVCMetadata(snap),

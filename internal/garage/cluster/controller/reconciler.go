@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/housekeeping"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -220,6 +221,8 @@ type clusterMemory struct {
 	audit     serving.Audit
 	snapshots housekeeping.Snapshots
 	spares    localvolume.Spares
+	// otherMembers tracks the health of the other nodes while the stop of a pool member is requested.
+	otherMembers health.Memory
 	// background has the wait for the routine work of the replication monitor, published or not.
 	background common.Waits
 	// unfinished is when the first reconcile after the last complete one began, or zero.

@@ -28,8 +28,8 @@ func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta2.GarageCluste
 
 	data := health.Replicas(snap)
 	roles := health.Roles(snap)
-	markUnhealthy(snap, data.Members)
-	markUnhealthy(snap, roles.Members)
+	evictions.MarkUnhealthy(snap, data.Members)
+	evictions.MarkUnhealthy(snap, roles.Members)
 	monitor.Discount(snap, &data)
 
 	// A node without a role is not a member of data, but can have the only replica of a block that has not moved yet.
@@ -42,6 +42,10 @@ func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta2.GarageCluste
 		moving.Unknown = "the replication factor is changing"
 	}
 
+	if name := snap.OutOfServiceNode(); name != "" {
+		roles.Refusal = name + " is out of service, or about to be, so no other node may stop"
+	}
+
 	gateways := redundancy.Group{Name: "the gateway Service", Quorum: 1}
 	moving.Members, gateways.Members = membersByTier(nodes)
 	gateways.Replicas = len(gateways.Members)
@@ -49,16 +53,6 @@ func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta2.GarageCluste
 		return []redundancy.Group{moving, roles, gateways}, nil
 	}
 	return []redundancy.Group{data, roles, gateways}, nil
-}
-
-// markUnhealthy discounts the members that the eviction gate does not count.
-func markUnhealthy(snap observe.Snapshot, members []redundancy.Member) {
-	for i, member := range members {
-		node, exists := snap.Nodes.Get(member.Name)
-		if exists && !node.Gateway() && !evictions.IsHealthy(snap, node) {
-			members[i].Unavailable = true
-		}
-	}
 }
 
 func membersByTier(nodes observe.Nodes) (storage, gateways []redundancy.Member) {

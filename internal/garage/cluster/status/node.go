@@ -71,7 +71,8 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 	}
 
 	cycling := r.fillCycle(&next, node)
-	conditions := slices.Concat([]metav1.Condition{ready}, r.preparedCondition(node, next), cycling, r.suspensionOf(node))
+	conditions := slices.Concat([]metav1.Condition{ready}, r.preparedCondition(node, next), cycling, r.suspensionOf(node),
+		r.outOfService(node))
 	next.Conditions = kitstatus.Set(node.GarageNode.Status.Conditions, node.GarageNode.Generation, now, conditions...)
 	return next
 }

@@ -5,7 +5,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -22,6 +24,21 @@ func (r Report) poolsReady() []metav1.Condition {
 	}
 	return []metav1.Condition{condition(kind, metav1.ConditionTrue, r.Pools.Reason(),
 		fmt.Sprintf("All %d selected Nodes are in the layout.", r.Pools.Selected))}
+}
+
+// outOfService returns a GarageNode's OutOfService condition, which is present only while that is requested.
+func (r Report) outOfService(node observe.Node) []metav1.Condition {
+	const kind = v1beta1.ConditionOutOfService
+	snap := observe.Snapshot{Cluster: r.Cluster, Nodes: observe.Nodes{node}}
+	switch {
+	case snap.IsOutOfService(node):
+		return []metav1.Condition{condition(kind, metav1.ConditionTrue, v1beta1.ReasonStopped,
+			"No Pod uses the member's disks. It starts again when the GarageCluster's annotation is removed.")}
+	case snap.OutOfServiceNode() != "":
+		return []metav1.Condition{condition(kind, metav1.ConditionFalse, v1beta1.ReasonStopPending,
+			"The member's Pod still exists. See status.waits of the GarageCluster.")}
+	}
+	return nil
 }
 
 // whyPoolsPending returns why the pools may not match the spec, or "".

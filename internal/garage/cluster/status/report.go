@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/outofservice"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replace"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/retiresite"
@@ -61,6 +62,8 @@ type Report struct {
 	// Pools is nil if the reconcile did not reach the pools. Expected counts their members without a GarageNode.
 	Pools    *membership.Plan
 	Expected int
+	// OutOfService is nil if the reconcile did not reach that step.
+	OutOfService *outofservice.Plan
 	// Recovery and Cycles are nil if the reconcile did not reach their steps.
 	Recovery *lostnode.Plan
 	Cycles   replace.Plan

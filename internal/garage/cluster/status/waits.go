@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/outofservice"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replace"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/retiresite"
@@ -91,6 +92,9 @@ func (r Report) operationWaits() map[string][]wait.Wait {
 	}
 	if r.Pools != nil {
 		found[membership.Operation] = r.Pools.Changes()
+	}
+	if r.OutOfService != nil {
+		found[outofservice.Operation] = r.OutOfService.Waits
 	}
 	if r.deletionEvaluated() {
 		found[deletion.Operation] = r.Deletion.Waits(r.Cluster.Namespace)

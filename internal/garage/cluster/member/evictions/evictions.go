@@ -180,8 +180,18 @@ func classify(snap observe.Snapshot, node observe.Node, restarted []string) (pdb
 	return pdb.Healthy, ""
 }
 
-// IsHealthy reports whether a storage node can stand in for another one.
-func IsHealthy(snap observe.Snapshot, node observe.Node) bool {
+// isHealthy reports whether a storage node can stand in for another one.
+func isHealthy(snap observe.Snapshot, node observe.Node) bool {
 	state, _ := classify(snap, node, nil)
 	return state == pdb.Healthy && (node.External() || node.CaughtUp())
+}
+
+// MarkUnhealthy marks the storage nodes among the members that cannot stand in for another one as unavailable.
+func MarkUnhealthy(snap observe.Snapshot, members []redundancy.Member) {
+	for i, member := range members {
+		node, exists := snap.Nodes.Get(member.Name)
+		if exists && !node.Gateway() && !isHealthy(snap, node) {
+			members[i].Unavailable = true
+		}
+	}
 }

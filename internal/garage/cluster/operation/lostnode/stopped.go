@@ -3,6 +3,7 @@ package lostnode
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -31,7 +32,25 @@ func stoppedWorkload(node observe.Node) (statefulset.Workload, bool) {
 // suggests a loss.
 func (d *decision) isInMaintenance(node observe.Node) bool {
 	_, isStopped := stoppedWorkload(node)
-	return isStopped && (node.IsSuspended() || d.Cluster.Spec.Maintenance.IsSuspended())
+	isSuspended := node.IsSuspended() || d.Cluster.Spec.Maintenance.IsSuspended()
+	return (isStopped && isSuspended) || d.IsOutOfService(node)
+}
+
+// poolPodStartup is the time in which a scheduled Pod normally starts Garage and reconnects.
+const poolPodStartup = 2 * time.Minute
+
+// isPoolPodStarting reports whether a pool member's Pod has not had the time to run yet. A member that returns to
+// service has been down for long, which suggests no loss.
+func (d *decision) isPoolPodStarting(node observe.Node) bool {
+	if !node.GarageNode.InPool() || node.Pod == nil {
+		return false
+	}
+
+	justScheduled := slices.ContainsFunc(node.Pod.Status.Conditions, func(c corev1.PodCondition) bool {
+		isRecent := d.Now.Sub(c.LastTransitionTime.Time) < poolPodStartup
+		return c.Type == corev1.PodScheduled && c.Status == corev1.ConditionTrue && isRecent
+	})
+	return node.HasNoAdmittedPod() || justScheduled
 }
 
 // reportAwaitedPVCs reports each PVC without which a node that is scaled to zero does not start.

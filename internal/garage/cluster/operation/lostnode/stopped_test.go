@@ -3,12 +3,16 @@ package lostnode
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -63,5 +67,50 @@ func TestStoppedNodeGetsTheCommandsToMoveItsVolumes(t *testing.T) {
 			g.Expect(message).To(gomega.MatchRegexp(tc.want))
 			g.Expect(strings.Contains(message, "--lost")).To(gomega.Equal(tc.suggestsLoss), message)
 		})
+	}
+}
+
+func TestPoolMemberThatWasOutOfServiceSuggestsNoLoss(t *testing.T) {
+	inPool := func(in *Input) {
+		member := in.Nodes[2].GarageNode
+		member.Name = render.MemberName(in.Cluster.Name, "ssd", "worker")
+		member.Spec = v1beta1.GarageNodeSpec{
+			Backing: v1beta1.BackingNodeLocalPool, NodeLocalPoolName: "ssd", KubernetesNodeName: "worker",
+		}
+		member.OwnerReferences = []metav1.OwnerReference{
+			*metav1.NewControllerRef(in.Cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster)),
+		}
+	}
+	requested := func(in *Input) {
+		in.Cluster.Annotations = map[string]string{v1beta2.AnnotationOutOfService: "ssd/worker"}
+	}
+	withoutPod := func(in *Input) { in.Nodes[2].Pod = nil }
+	gated := func(in *Input) { in.Nodes[2].Pod.Spec.SchedulingGates = []corev1.PodSchedulingGate{{}} }
+	scheduled := func(ago time.Duration) change {
+		return func(in *Input) {
+			in.Nodes[2].Pod.Status.Conditions = []corev1.PodCondition{{
+				Type: corev1.PodScheduled, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(now.Add(-ago)),
+			}}
+		}
+	}
+
+	for name, tc := range map[string]struct {
+		change       change
+		suggestsLoss bool
+	}{
+		"out of service":        {change: all(requested, withoutPod), suggestsLoss: false},
+		"no Pod and no request": {change: withoutPod, suggestsLoss: true},
+		"about to be admitted":  {change: gated, suggestsLoss: false},
+		"starting":              {change: scheduled(time.Second), suggestsLoss: false},
+		"failed to start":       {change: scheduled(poolPodStartup), suggestsLoss: true},
+	} {
+		in := healthy()
+		all(inPool, down, unseenFor(3600), tc.change)(in)
+
+		message := wait.Describe(Decide(*in).Waits()...)
+
+		if strings.Contains(message, "--lost") != tc.suggestsLoss {
+			t.Errorf("%s: message = %q, want it to suggest a loss: %t", name, message, tc.suggestsLoss)
+		}
 	}
 }

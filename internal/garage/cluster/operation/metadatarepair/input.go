@@ -113,7 +113,7 @@ func hasUncheckedKeys(snap observe.Snapshot, node observe.Node) bool {
 // isStopped reports whether no Garage process runs or can start. A pool's next Pod keeps its scheduling gate.
 func isStopped(node observe.Node) bool {
 	if node.GarageNode.InPool() {
-		return node.Pod == nil || len(node.Pod.Spec.SchedulingGates) > 0
+		return node.HasNoAdmittedPod()
 	}
 	return node.Pod == nil && node.Workload == nil
 }

@@ -132,6 +132,9 @@ func BuildInput(ctx context.Context, env step.Env, snap observe.Snapshot, identi
 		if _, managed := snap.Rendered[node.Name()]; !managed {
 			continue
 		}
+		if snap.IsOutOfService(node) {
+			continue // a step could not end, and the pool keeps the waiting Pod up to date
+		}
 		built, err := buildNode(ctx, env, snap, node)
 		if err != nil {
 			return Input{}, err

@@ -8,8 +8,8 @@
 // the current DaemonSet controls the Pod, the Node is activated and claimed for the Pod's directories, and no other
 // pool Pod of the cluster exists for that Node. The claim is released only after the last Pod is gone.
 //
-// A member that has had a role keeps its Pod until it is drained or declared lost, or the cluster is deleted. Host
-// directories are never modified.
+// A member that has had a role keeps its Pod until it is drained or declared lost, or the cluster is deleted. Only a
+// metadata repair and package outofservice keep that Pod at its gate. Host directories are never modified.
 //
 // # Crash safety
 //

@@ -136,7 +136,11 @@ func (s *State) pool(name string) *poolState {
 // slot returns the slot with the given key, creating it if necessary.
 func (s *State) slot(key slotKey) *membership.Slot {
 	if s.slots[key] == nil {
-		s.slots[key] = &membership.Slot{Node: key.node, NodeExists: s.hosts[key.node] != nil}
+		s.slots[key] = &membership.Slot{
+			Node:         key.node,
+			NodeExists:   s.hosts[key.node] != nil,
+			OutOfService: observe.RequestsOutOfService(s.cluster, key.pool, key.node),
+		}
 		pool := s.pool(key.pool)
 		at, _ := slices.BinarySearchFunc(pool.Slots, key.node, func(slot *membership.Slot, node string) int {
 			return strings.Compare(slot.Node, node)

@@ -292,6 +292,8 @@ func (d *decision) planEnrollment(p placement, id string) {
 // podProblem explains why the slot has no ready Pod, or returns "" if no reason is known.
 func (p placement) podProblem() string {
 	switch {
+	case p.OutOfService:
+		return "the annotation " + v1beta2.AnnotationOutOfService + " names it"
 	case len(p.Pods) > 1:
 		return "its new Pod starts once the previous Pod is gone"
 	case len(p.Pods) == 1:

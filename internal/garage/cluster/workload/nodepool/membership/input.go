@@ -70,6 +70,8 @@ type Slot struct {
 	RoleIDs  []string
 	// Lost is true if PinnedID was declared permanently lost.
 	Lost bool
+	// OutOfService is true if the user wants the member to be stopped.
+	OutOfService bool
 	// Conflict explains why the pool's disks cannot be used on this Node, if they cannot.
 	Conflict wait.Wait
 	// Pods are the pool's Pods that run on the Node or are meant for it.

@@ -33,7 +33,7 @@ func (p placement) isObsolete(pod Pod) bool {
 
 // mayMount reports whether the Pod may use its host directories now.
 func (p placement) mayMount(pod Pod) bool {
-	if p.Member != nil && p.Member.StoppedForRepair {
+	if p.OutOfService || (p.Member != nil && p.Member.StoppedForRepair) {
 		return false
 	}
 	wanted := p.Selected || p.Member != nil || p.PinnedID != ""
