@@ -272,7 +272,7 @@ func (r *Restore) isAlreadyComplete(ctx context.Context, current *description) b
 	config["max_msg_size"] = r.archived.Config["max_msg_size"]
 	changed := r.expected.changedSettings(t, config, func(consumer object) { delete(consumer, "metadata") })
 	changed = append(changed, changedFields(t.Config, config)...) // those that the copy leaves unset
-	lacking := r.expected.compare(t, r.expected.activated) // a consumer that has expired since must return
+	lacking := r.expected.compare(t, r.expected.activated)        // a consumer that has expired since must return
 	return len(changed)+len(lacking.lost)+len(lacking.pending) == 0
 }
 

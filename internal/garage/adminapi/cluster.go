@@ -148,6 +148,8 @@ type ClusterHealth struct {
 	// Partitions is the total number of partitions. PartitionsQuorum counts those with a write quorum, and
 	// PartitionsAllOK those with all replicas connected.
 	Partitions, PartitionsQuorum, PartitionsAllOK uint64
+	// IsFrom20 is true if the reply has the form of Garage 2.0, which also identifies a build without a version number.
+	IsFrom20 bool
 }
 
 // GetClusterHealth returns the member's view of cluster health.
@@ -165,6 +167,7 @@ func (c *Client) GetClusterHealth(ctx context.Context) (ClusterHealth, error) {
 			StorageNodes:     required[uint64](o, "storageNodes"),
 			StorageNodesUp:   required[uint64](o, up),
 			Partitions:       required[uint64](o, "partitions"),
+			IsFrom20:         up != "storageNodesUp",
 			PartitionsQuorum: required[uint64](o, "partitionsQuorum"),
 			PartitionsAllOK:  required[uint64](o, "partitionsAllOk"),
 		}

@@ -132,6 +132,7 @@ var shapes = map[string]shape{
 			`"partitions":256,"partitionsQuorum":0,"partitionsAllOk":0}`,
 		want: ClusterHealth{
 			Status: Healthy, KnownNodes: 1, ConnectedNodes: 2, StorageNodes: 3, StorageNodesUp: 4, Partitions: 256,
+			IsFrom20: true,
 		}},
 	"health since 2.1": {call: get((*Client).GetClusterHealth),
 		body: `{"status":"degraded","knownNodes":1,"connectedNodes":2,"storageNodes":3,"storageNodesUp":4,` +

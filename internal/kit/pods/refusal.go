@@ -14,8 +14,8 @@ var (
 	limitRefusal = regexp.MustCompile(`(\S+) usage per Container is \S+, but (limit|request) is ([\w.]+)`)
 )
 
-// vagueRefusal matches a policy's refusal that may concern any container, or whose end was cut off.
-var vagueRefusal = regexp.MustCompile(`(?i)containers/|image|(\.\.\.|…)$`)
+// vagueRefusal matches a policy's refusal that may concern any container.
+var vagueRefusal = regexp.MustCompile(`(?i)containers/|image`)
 
 // IsRefusedFor reports whether a result of CreateFailure shows that the container may keep its Pod from being admitted:
 // the refusal names the container or concerns some image, a LimitRange rejects its resources, or the Pod would fit a
@@ -36,7 +36,8 @@ func IsRefusedFor(failure string, container corev1.Container) bool {
 		}
 	}
 	isNamed := strings.Contains(failure, container.Name) || strings.Contains(failure, container.Image)
-	return isNamed || len(limits) == 0 && vagueRefusal.MatchString(failure)
+	isVague := vagueRefusal.MatchString(failure) || len(failure) >= maxQuoteBytes-1 // its end was cut off
+	return isNamed || len(limits) == 0 && isVague
 }
 
 func fitsWithout(container corev1.Container, requested, used, limited map[string]resource.Quantity) bool {

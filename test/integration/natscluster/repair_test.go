@@ -74,8 +74,10 @@ func TestStandaloneServerSettings(t *testing.T) {
 	l.Expect(changed.Annotations).To(gomega.HaveKey("backup"))
 
 	changed = set(nil)
-	l.Expect(changed.Labels).To(gomega.Equal(
-		map[string]string{"other": "yes", v1beta1.LabelCluster: "demo", v1beta1.LabelServer: "demo-0"}))
+	l.Expect(changed.Labels).To(gomega.Equal(map[string]string{
+		"other": "yes", v1beta1.LabelCluster: "demo", v1beta1.LabelServer: "demo-0",
+		"app.kubernetes.io/name": "nats", "app.kubernetes.io/managed-by": "cluster-controller",
+	}))
 	l.Expect(changed.Annotations).NotTo(gomega.HaveKey("backup"))
 
 	limits := testjwt.WithJetStream()

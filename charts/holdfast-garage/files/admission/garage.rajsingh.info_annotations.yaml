@@ -33,6 +33,7 @@ spec:
         'garage.rajsingh.info/dismiss-lost-objects': {'kinds': 'GarageBucket', 'typo': '/dismiss-lo|st-objects$'},
         'garage.rajsingh.info/drain': {'kinds': 'GarageNode, GarageCluster', 'typo': '/dr|in$'},
         'garage.rajsingh.info/force-layout-apply': {'kinds': 'GarageCluster', 'typo': '/force-lay|out-apply$'},
+        'garage.rajsingh.info/node-local-out-of-service': {'kinds': 'GarageCluster', 'typo': '/node-local-o|t-of-service$'},
         'garage.rajsingh.info/purge-cluster-layout': {'kinds': 'GarageCluster', 'typo': '/purge-clus|ter-layout$'},
         'garage.rajsingh.info/purge-cluster-layout-abort': {'kinds': 'GarageCluster', 'typo': '/purge-cluster|-layout-abort$'},
         'garage.rajsingh.info/recover-storage-rollout': {'kinds': 'GarageCluster', 'typo': '/recover-sto|age-rollout$'},

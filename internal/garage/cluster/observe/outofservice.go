@@ -6,30 +6,48 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 )
 
-// RequestsOutOfService reports whether the user wants the pool's member on the Kubernetes Node to be stopped.
+// RequestsOutOfService reports whether the user wants the pool's member on the Kubernetes Node to be stopped. A request
+// that writes cannot survive counts for nothing, so that the member returns from its next restart.
 func RequestsOutOfService(cluster *v1beta2.GarageCluster, pool, host string) bool {
+	return canSpareReplica(cluster) && namesOutOfService(cluster, pool, host)
+}
+
+func namesOutOfService(cluster *v1beta2.GarageCluster, pool, host string) bool {
 	return consent.Value(cluster, v1beta2.AnnotationOutOfService) == pool+"/"+host
 }
 
-// OutOfServiceNode returns the name of the pool member that the user wants to be stopped, or "". It may still run.
-func (s Snapshot) OutOfServiceNode() string {
+// canSpareReplica reports whether a write succeeds without one of its replicas.
+func canSpareReplica(cluster *v1beta2.GarageCluster) bool {
+	factor := render.Factor(cluster)
+	if render.Consistency(cluster) == v1beta2.ConsistencyDangerous {
+		return factor > 1
+	}
+	return factor > factor/2+1
+}
+
+// NamedOutOfService returns the pool member that the user's request names, even if that is refused, or "".
+func (s Snapshot) NamedOutOfService() string {
 	for _, node := range s.Nodes {
-		if s.isRequestedOutOfService(node) {
+		spec := node.GarageNode.Spec
+		isMember := node.GarageNode.InPool() && render.IsPoolMember(s.Cluster, node.GarageNode) && !s.IsLost(node)
+		if isMember && namesOutOfService(s.Cluster, spec.NodeLocalPoolName, spec.KubernetesNodeName) {
 			return node.Name()
 		}
 	}
 	return ""
 }
 
-// IsOutOfService reports whether the user wants the node to be stopped, and no Pod can use its disks.
-func (s Snapshot) IsOutOfService(node Node) bool {
-	return s.isRequestedOutOfService(node) && node.HasNoAdmittedPod()
+// OutOfServiceNode returns the name of the pool member that is to be stopped, or "". It may still run.
+func (s Snapshot) OutOfServiceNode() string {
+	if !canSpareReplica(s.Cluster) || consent.Value(s.Cluster, v1beta2.AnnotationOutOfService) == "" {
+		return ""
+	}
+	return s.NamedOutOfService()
 }
 
-func (s Snapshot) isRequestedOutOfService(node Node) bool {
-	spec := node.GarageNode.Spec
-	return node.GarageNode.InPool() && render.IsPoolMember(s.Cluster, node.GarageNode) && !s.IsLost(node) &&
-		RequestsOutOfService(s.Cluster, spec.NodeLocalPoolName, spec.KubernetesNodeName)
+// IsOutOfService reports whether the node is to be stopped, and no Pod can use its disks.
+func (s Snapshot) IsOutOfService(node Node) bool {
+	return node.HasNoAdmittedPod() && s.OutOfServiceNode() == node.Name()
 }
 
 // HasNoAdmittedPod reports whether the node has no Pod, or only one that waits at a scheduling gate.

@@ -34,7 +34,7 @@ func (r Report) outOfService(node observe.Node) []metav1.Condition {
 	case snap.IsOutOfService(node):
 		return []metav1.Condition{condition(kind, metav1.ConditionTrue, v1beta1.ReasonStopped,
 			"No Pod uses the member's disks. It starts again when the GarageCluster's annotation is removed.")}
-	case snap.OutOfServiceNode() != "":
+	case snap.NamedOutOfService() != "":
 		return []metav1.Condition{condition(kind, metav1.ConditionFalse, v1beta1.ReasonStopPending,
 			"The member's Pod still exists. See status.waits of the GarageCluster.")}
 	}

@@ -84,6 +84,8 @@ func (in Input) closedGates() []wait.Wait {
 	switch {
 	case in.Member == "":
 		return wait.Closed(gateMember.Closedf("%.100q is not the POOL/NODE of a pool member", in.Request).With(in.Withdraw))
+	case in.checkQuorum().Blocks():
+		return wait.Closed(in.checkQuorum())
 	case in.State == Stopped:
 		return wait.Closed(in.awaitReturn())
 	case in.State == Stopping:
@@ -93,10 +95,6 @@ func (in Input) closedGates() []wait.Wait {
 	case in.State == Down: // deleting its Pod costs no availability
 		return nil
 	}
-
-	if refusal := in.checkQuorum(); refusal.Blocks() {
-		return wait.Closed(refusal)
-	}
 	return wait.Check(in, Input.checkIdle, Input.checkHealthy, Input.checkReplicated)
 }
 
@@ -104,9 +102,7 @@ func (in Input) closedGates() []wait.Wait {
 // down, or if another node has failed since.
 func (in Input) awaitReturn() wait.Wait {
 	cause := in.Member + " is out of service"
-	if in.Data.Replicas == 1 {
-		cause += ". Keep its data, which has no other replica"
-	} else if why := in.whyNotReplicated(); why != "" {
+	if why := in.whyNotReplicated(); why != "" {
 		cause += ". Keep its data, because " + why
 	}
 

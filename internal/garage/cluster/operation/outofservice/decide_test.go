@@ -73,7 +73,7 @@ func TestDecide(t *testing.T) {
 			cause:  "b is down",
 		},
 		"down":                  {state: Down, change: everythingWrong, gates: stops},
-		"down with one replica": {state: Down, change: withFactor(1, 1), gates: stops},
+		"down with one replica": {state: Down, change: withFactor(1, 1), gates: []wait.Gate{gateQuorum}},
 		"down and suspended": {
 			state:  Down,
 			change: func(in *Input) { in.Suspended = "suspended" },

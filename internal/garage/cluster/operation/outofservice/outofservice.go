@@ -106,7 +106,7 @@ func buildInput(snap observe.Snapshot) Input {
 	snap = snap.WithoutLost()
 	request := consent.Consent{On: snap.Cluster, Key: v1beta2.AnnotationOutOfService}
 	in := Input{Request: consent.Value(request.On, request.Key), Withdraw: request.Withdraw("Withdraw the request")}
-	node, isMember := snap.Nodes.Get(snap.OutOfServiceNode())
+	node, isMember := snap.Nodes.Get(snap.NamedOutOfService())
 	if !isMember {
 		return in
 	}
@@ -128,7 +128,7 @@ func buildInput(snap observe.Snapshot) Input {
 func stateOf(snap observe.Snapshot, node observe.Node) State {
 	_, responds := snap.Processes.Verified(node).Get()
 	switch {
-	case snap.IsOutOfService(node):
+	case node.HasNoAdmittedPod():
 		return Stopped
 	case node.Pod.DeletionTimestamp != nil:
 		return Stopping

@@ -723,3 +723,11 @@ func TestGarageBefore23MigratesToAnyFactorButOne(t *testing.T) {
 		}
 	}
 }
+
+func TestGarage20IsNotMigrated(t *testing.T) {
+	in := inputIn(v1beta2.FactorValidating, specFactor(2), reports(func(p *observe.Process) { p.Health.IsFrom20 = true }))
+
+	if closed := wait.Check(in, specChecks...); !wait.Has(closed, GateSupported) {
+		t.Errorf("gates = %v, want a refusal", closed)
+	}
+}

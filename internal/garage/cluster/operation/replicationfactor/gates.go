@@ -51,7 +51,8 @@ const forceSuffix = ",force"
 
 // specChecks need no running node, and are repeated until the purge begins.
 var specChecks = []func(Input) wait.Wait{
-	Input.checkConfirmed, Input.checkSupported, Input.checkOnlyReplica, Input.checkEnoughNodes,
+	Input.checkConfirmed, Input.checkSupported, Input.checkOnlyReplica, Input.checkKeepsTables,
+	Input.checkEnoughNodes,
 }
 
 // liveChecks need the running nodes, and must pass before those stop.
@@ -131,6 +132,17 @@ func (in Input) checkOnlyReplica() wait.Wait {
 	return GateSupported.If(render.DesiredFactor(in.Cluster) == 1 && len(names) > 0,
 		"Garage before 2.3 can lose the only replica of a block on a full disk").
 		On(names...).With(restoreFactor, wait.EditSpec("Or first upgrade to Garage 2.3 or later"))
+}
+
+// checkKeepsTables blocks a migration on Garage 2.0. A node that has no layout for 20 seconds hands its buckets and
+// keys to no other node, and then deletes them.
+func (in Input) checkKeepsTables() wait.Wait {
+	names := in.Nodes.NamesWhere(func(node observe.Node) bool {
+		process, _ := in.Processes.Of(node.Name()).Get()
+		return process.Health.IsFrom20
+	})
+	return GateSupported.If(len(names) > 0, "Garage 2.0 can delete all buckets and keys while it has no layout").
+		On(names...).With(restoreFactor, wait.EditSpec("Or first upgrade to Garage 2.1 or later"))
 }
 
 func (in Input) checkSupported() wait.Wait {
