@@ -21,7 +21,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
 )
 
 func main() { manager.Main("nats-auth-controller", run) }

@@ -26,13 +26,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	kitmetrics "github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/agent"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/isolation"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
-	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
-	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
 // The default exporter image. Pin it at installation with --exporter-digest.

@@ -21,8 +21,8 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	kitmetrics "github.com/holdfast-dev/holdfast/internal/kit/metrics"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 )
 
 const program = "nats-jetstream-controller"

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/release"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 )
 
 // markerWarning says what a manifest that adopts a JetStream object changes for clients.

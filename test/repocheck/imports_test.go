@@ -3,11 +3,55 @@ package repocheck
 import (
 	"go/parser"
 	"go/token"
+	"os"
 	"path"
 	"slices"
 	"strings"
 	"testing"
 )
+
+// parts lists the top directories of each system. A part may import only those that follow it.
+var parts = map[string][]string{
+	"internal/garage/": {"operator", "resources", "cluster", "agent", "clients"},
+	"internal/nats/":   {"resources", "cluster", "health", "agent", "clients", "shared"},
+}
+
+// upwardImports has the exceptions: the packages that a directory may import from a higher part.
+var upwardImports = map[string][]string{
+	"internal/garage/cluster":         {"resources/exposure"},
+	"internal/garage/clients/connect": {"cluster/observe", "cluster/render"},
+	"internal/nats/cluster":           {"resources/auth/claims"},
+}
+
+func TestEachSystemHasExactlyItsParts(t *testing.T) {
+	for base, order := range parts {
+		entries, err := os.ReadDir(path.Join(root, base))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var got []string
+		for _, entry := range entries {
+			got = append(got, entry.Name())
+		}
+		if want := slices.Sorted(slices.Values(order)); !slices.Equal(got, want) {
+			t.Errorf("%s has %v, want %v", base, got, want)
+		}
+	}
+}
+
+func TestPartsImportOnlyThoseBelow(t *testing.T) {
+	for base, order := range parts {
+		for _, found := range importsWithin(t, base) {
+			from, _, _ := strings.Cut(found.from, "/")
+			to, _, _ := strings.Cut(found.to, "/")
+			exceptions := slices.Concat(upwardImports[base+from], upwardImports[base+found.from])
+			if slices.Index(order, to) < slices.Index(order, from) && !slices.Contains(exceptions, found.to) {
+				t.Errorf("%s imports %s, but %s is above %s", found.file, found.to, to, from)
+			}
+		}
+	}
+}
 
 // floors lists the top directories of each cluster operator. A directory may import only those that follow it.
 var floors = map[string][]string{

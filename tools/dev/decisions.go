@@ -16,9 +16,10 @@ import (
 var (
 	// decisionPackages matches the files that may hold decision code, and wiringPackages the exceptions among them.
 	decisionPackages = regexp.MustCompile(
-		`^internal/(\w+/cluster|nats/(settled|replicas|scrub/excuse|grants|auth/revocation` +
-			`|jetstream/(config|discard|lifecycle|placement))|garage/emptying` +
-			`|rook/(replace|capacity|degraded|disks|rookapi)|kit/(autorecovery|fact)|backup/(retention|overwrite|keyplan))/`,
+		`^internal/(\w+/cluster|nats/health/(settled|replicas)|garage/resources/emptying` +
+			`|rook/(replace|capacity|degraded|disks|rookapi)|kit/(autorecovery|fact)` +
+			`|backup/(retention|overwrite|keyplan)|nats/agent/scrub/excuse|nats/shared/grants` +
+			`|nats/resources/auth/revocation|nats/resources/jetstream/(config|discard|lifecycle|placement))/`,
 	)
 	// wiringPackages includes the files that run in an init container.
 	wiringPackages = regexp.MustCompile(`/controller/|/storecheck/(disk|repair|trim)\.go`)

@@ -20,7 +20,7 @@
 {{- end }}
 {{- end }}
 
-{{- /* Turns a copy of version v1beta2 into v1beta1. internal/garage/conversion moves the same fields. */}}
+{{- /* Turns a copy of version v1beta2 into v1beta1. internal/garage/operator/conversion moves the same fields. */}}
 {{- define "garage.derive-v1beta1" }}
   {{- $_ := set . "name" "v1beta1" }}
   {{- $_ = set . "storage" false }}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
-	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )

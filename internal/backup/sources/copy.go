@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
-	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 

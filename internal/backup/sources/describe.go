@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/emptying"
-	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/emptying"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )

@@ -12,9 +12,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/managed"
-	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 

@@ -25,9 +25,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
-	"github.com/holdfast-dev/holdfast/internal/nats/connect"
-	"github.com/holdfast-dev/holdfast/internal/nats/grants"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/grants"
 )
 
 // annotationIssuedFor is KIND/NAMESPACE/NAME/UID on a temporary user. Unlike an owner reference, it crosses namespaces

@@ -12,8 +12,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 

@@ -27,7 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
-	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
+	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"

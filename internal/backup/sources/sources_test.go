@@ -16,9 +16,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/connect"
-	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )

@@ -24,7 +24,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
-	"github.com/holdfast-dev/holdfast/internal/nats/login"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/login"
 )
 
 // An Operation is what one Job does.

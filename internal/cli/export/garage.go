@@ -11,10 +11,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/bucket"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )

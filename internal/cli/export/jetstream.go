@@ -15,9 +15,9 @@ import (
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 )
 
 const released = "it was handed back to its application"

@@ -17,18 +17,18 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
-	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/connect"
-	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 )
 
 // OperatorLabels select the Deployments that the charts install.

@@ -14,8 +14,8 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/safeconn"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/safeconn"
 )
 
 // ErrReadOnly means that a read-only session has refused a request that can change something.

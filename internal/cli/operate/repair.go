@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
-	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 )
 
 // Repair returns the request that rebuilds the damaged state of a member.

@@ -20,7 +20,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 )
 
 // A commit has the objects that are applied together, so that their references to each other can be resolved.

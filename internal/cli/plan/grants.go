@@ -8,9 +8,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
 )
 
 // checkGrants blocks an object whose references to other namespaces no grant allows. The previews of the NatsCluster

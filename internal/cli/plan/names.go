@@ -10,10 +10,10 @@ import (
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
-	garagemanaged "github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/bucket"
+	garagemanaged "github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 )
 
 // A claim is the name of a bucket in a GarageCluster, or of a stream behind a NatsConnection.

@@ -29,11 +29,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
-	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/bucket"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
-	"github.com/holdfast-dev/holdfast/internal/nats/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 )
 
 // A Result is the output of the plan command.

@@ -22,7 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/cli/backups"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
-	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
+	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 )
 

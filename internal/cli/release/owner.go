@@ -10,9 +10,9 @@ import (
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
-	"github.com/holdfast-dev/holdfast/internal/nats/connect"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 )
 
 // probeTime is how long reachesSameObject waits for a reply, which never comes from another account.

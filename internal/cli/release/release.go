@@ -34,10 +34,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/discard"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 )
 
 const (

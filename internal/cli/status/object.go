@@ -18,7 +18,7 @@ import (
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
-	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )

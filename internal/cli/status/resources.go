@@ -27,7 +27,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/risks"
-	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/bucket"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 )
 
 // A Stream is one row of a NatsCluster's table of streams.

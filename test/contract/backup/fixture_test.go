@@ -37,7 +37,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/backup/agent"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
-	"github.com/holdfast-dev/holdfast/internal/nats/login"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/login"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/process"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"

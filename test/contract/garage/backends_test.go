@@ -17,7 +17,7 @@ import (
 
 	clocktesting "k8s.io/utils/clock/testing"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/test/support/garagefake"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )

@@ -15,8 +15,8 @@ import (
 	"github.com/onsi/gomega"
 	"k8s.io/apimachinery/pkg/util/wait"
 
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/onsi/gomega"
 
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )

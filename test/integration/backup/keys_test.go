@@ -27,7 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/test/integration/env"

@@ -22,11 +22,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
-	"github.com/holdfast-dev/holdfast/internal/garage/connect"
-	"github.com/holdfast-dev/holdfast/internal/garage/key"
-	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/bucket"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/key"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 

@@ -19,7 +19,7 @@ import (
 	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/pruning"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/conversion"
+	"github.com/holdfast-dev/holdfast/internal/garage/operator/conversion"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 

@@ -18,7 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/conversion"
+	"github.com/holdfast-dev/holdfast/internal/garage/operator/conversion"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/process"

@@ -23,8 +23,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 

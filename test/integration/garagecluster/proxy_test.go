@@ -15,7 +15,7 @@ import (
 	"sync"
 	"testing/iotest"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 )
 
 // A proxy sits between the controller and the Admin APIs and corrupts some responses while a flaw is set.

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/diskscan"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 )
 

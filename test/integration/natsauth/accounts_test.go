@@ -16,7 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"

@@ -13,9 +13,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/account"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/discard"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/callout"
 	"github.com/holdfast-dev/holdfast/test/support/tier"

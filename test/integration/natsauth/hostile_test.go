@@ -24,7 +24,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/revocation"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )

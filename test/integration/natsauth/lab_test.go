@@ -24,7 +24,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/auth/controller"
+	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"

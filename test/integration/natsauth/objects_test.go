@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 

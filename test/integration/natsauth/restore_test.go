@@ -23,9 +23,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/discard"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/record"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )

@@ -15,8 +15,8 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/resolver"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/tier"

@@ -18,8 +18,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"

@@ -14,8 +14,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )

@@ -19,7 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 

@@ -19,8 +19,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/agent"
 )
 
 var busyStreams = []jetstream.StreamConfig{

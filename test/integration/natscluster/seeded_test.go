@@ -12,10 +12,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
-	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 	"github.com/holdfast-dev/holdfast/test/sim/seeded"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/tier"

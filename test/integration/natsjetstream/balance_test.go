@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/mover"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/mover"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"

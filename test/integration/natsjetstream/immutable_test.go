@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 

@@ -20,7 +20,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/streams"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
-	"github.com/holdfast-dev/holdfast/internal/nats/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/testca"
 )

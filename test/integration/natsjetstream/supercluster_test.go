@@ -26,9 +26,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/support/ledgerproc"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"

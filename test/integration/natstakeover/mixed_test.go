@@ -14,9 +14,9 @@ import (
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
-	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/natschart"
 	"github.com/holdfast-dev/holdfast/test/support/tier"

@@ -16,7 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/internal/cli"
-	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/auth/controller"
+	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/support/testca"

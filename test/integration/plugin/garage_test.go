@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/operate"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/test/integration/env"

@@ -19,7 +19,7 @@ import (
 
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
-	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
+	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"

@@ -19,9 +19,9 @@ import (
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )

@@ -3,7 +3,7 @@ package drainmodel
 import (
 	"slices"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 )
 
 // refCount is a node's reference count for a block. At zero, the block may be deleted after deletableAt.

@@ -1,7 +1,7 @@
 package drainmodel
 
 import (
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 )
 
 // A Disturbance is a fault, client request or user action that a history can apply to the cluster.

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 )
 
 // version is one layout version: the roles, and the replica set of each partition.

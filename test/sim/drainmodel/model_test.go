@@ -3,7 +3,7 @@ package drainmodel
 import (
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 )
 
 func (w *Cluster) sourceStats() (settled bool, rows, queue uint64, files int) {

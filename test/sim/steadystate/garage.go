@@ -11,8 +11,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
-	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/diskscan"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/metadatadir"
 )
 
 // GarageReached reports whether a GarageCluster is ready and has no pending topology change or rollout.

@@ -1,7 +1,7 @@
 // Record captures replies from real nats-servers as test fixtures for package settled, one file per state, server and
 // endpoint. Run it manually for a new nats-server version:
 //
-//	HOLDFAST_NATS_SERVER=... go run ./test/support/natsrecord internal/nats/settled/testdata
+//	HOLDFAST_NATS_SERVER=... go run ./test/support/natsrecord internal/nats/health/settled/testdata
 package main
 
 import (
@@ -19,8 +19,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 

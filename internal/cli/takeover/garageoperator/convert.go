@@ -27,7 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/export"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/webhook"
+	"github.com/holdfast-dev/holdfast/internal/garage/operator/webhook"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 

@@ -18,9 +18,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
-	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 

@@ -18,10 +18,10 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 

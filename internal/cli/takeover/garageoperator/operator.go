@@ -22,7 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 

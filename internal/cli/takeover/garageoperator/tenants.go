@@ -10,7 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
-	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 )
 

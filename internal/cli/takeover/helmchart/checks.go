@@ -22,11 +22,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/volumecheck"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/volumecheck"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 

@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/tools/remotecommand"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )

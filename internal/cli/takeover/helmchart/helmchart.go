@@ -31,8 +31,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/volumecheck"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/volumecheck"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 

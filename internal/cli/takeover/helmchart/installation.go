@@ -20,8 +20,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/volumecheck"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/volumecheck"
 )
 
 const (

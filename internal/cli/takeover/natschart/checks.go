@@ -29,10 +29,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 // begin converts the release, and adds everything that blocks.

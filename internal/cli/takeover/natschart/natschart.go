@@ -32,7 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/natsconvert"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 )
 
 // annotationFinal marks the Secret with the saved objects once a rollback is impossible.

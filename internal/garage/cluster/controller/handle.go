@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/peers"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -16,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
-	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )

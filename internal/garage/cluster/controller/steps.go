@@ -28,7 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/reclaim"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/rejoin"
-	"github.com/holdfast-dev/holdfast/internal/garage/exposure"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/exposure"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"

@@ -1,6 +1,6 @@
 package layout
 
-import "github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+import "github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 
 // MayHave reports whether the node may have a role: one of the reported layouts contains it, or none was reported.
 func MayHave(shown []adminapi.Layout, id adminapi.NodeID) bool {

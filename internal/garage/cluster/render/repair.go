@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
-	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/diskscan"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )

@@ -28,7 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/reclaim"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 // Owner is the controller's field owner and user agent.

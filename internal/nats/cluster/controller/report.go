@@ -22,7 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 )
 
 // kind configures status writes and condition events. Settled emits no events because every restart flips it.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
-	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 // Advances returns the requests in the server's ConfigMap to advance a deadlocked stream.

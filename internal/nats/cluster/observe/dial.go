@@ -17,10 +17,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
-	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 var (

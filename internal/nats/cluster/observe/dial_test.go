@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 )
 
 // stubSystem answers Varz with the requested name and err.

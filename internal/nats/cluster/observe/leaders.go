@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
-	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 // leadersAPI is an optional extension of System.

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/transaction"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 // An Observer queries the servers of one NatsCluster during one reconcile. It uses the system account if the spec has

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
-	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
 )
 
 // object is a decoded JSON object.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
-	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
 )
 
 // ConfigKey is the ConfigMap's key that holds a server's configuration.

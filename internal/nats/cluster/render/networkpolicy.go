@@ -13,7 +13,7 @@ import (
 	backupv1alpha1 "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/agent"
 )
 
 // networkPolicy admits routes from the servers, and clients from the peers that the spec lists. A listener without

@@ -8,9 +8,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/agent"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 )
 
 func TestSidecarReadsTheKeysAndKeepsThePodGuaranteed(t *testing.T) {

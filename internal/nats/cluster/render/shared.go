@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/agent"
 )
 
 // Network returns the shared objects and all Services as far as the spec determines them. They lack what the

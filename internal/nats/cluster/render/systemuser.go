@@ -10,7 +10,7 @@ import (
 
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 )
 
 // DefaultSystemAccount is the system account of a server whose configuration names none. Its name is part of the path

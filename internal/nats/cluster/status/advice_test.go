@@ -15,8 +15,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/recovery"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
-	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 func TestRestartIsSuggestedOnlyIfItKeepsTheData(t *testing.T) {

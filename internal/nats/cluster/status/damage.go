@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
-	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 )
 
 // fillReplicaStatus sets the damage, the repair and the verification.

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 // A marker is a message that exists only on one disk. Deletions, purges and limits never lower a stream's sequence, or

@@ -10,9 +10,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
-	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 func editProcess(edit func(*settled.ServerFacts)) reportEdit {

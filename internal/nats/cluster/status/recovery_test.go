@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/recovery"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 func TestInventoryDescribesOnlyAVolumeWhoseContentsAreKnown(t *testing.T) {

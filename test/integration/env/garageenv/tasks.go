@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/diskscan"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/metadatadir"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/volumecheck"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
-	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
-	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
-	"github.com/holdfast-dev/holdfast/internal/garage/volumecheck"
 )
 
 // RunTask stands in for the commands of disk-scan and task Pods.

@@ -3,7 +3,7 @@ package drain
 import (
 	"fmt"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )

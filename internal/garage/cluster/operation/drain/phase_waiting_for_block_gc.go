@@ -3,7 +3,7 @@ package drain
 import (
 	"time"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )

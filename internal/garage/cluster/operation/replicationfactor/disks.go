@@ -7,8 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 )
 
 // Tasks are the operator subcommands that run on the metadata directory of a stopped node, by name.

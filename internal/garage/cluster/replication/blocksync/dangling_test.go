@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 )
 
 type references = []adminapi.BlockReference

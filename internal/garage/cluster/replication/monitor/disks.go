@@ -10,11 +10,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/scanner"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 

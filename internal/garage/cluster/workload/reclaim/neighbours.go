@@ -12,10 +12,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/volumecheck"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/garage/volumecheck"
 	"github.com/holdfast-dev/holdfast/internal/kit/neighbours"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/wildcard"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/wildcard"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
 )
 
 // byName indexes accounts.

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 // plan groups the servers whose ConfigMap is marked by what they still need.

@@ -32,7 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/grants"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/grants"
 )
 
 // Input is the observed state that Decide uses.

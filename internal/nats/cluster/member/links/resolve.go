@@ -31,12 +31,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/login"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/trust"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/connect"
-	"github.com/holdfast-dev/holdfast/internal/nats/grants"
-	"github.com/holdfast-dev/holdfast/internal/nats/login"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/grants"
 )
 
 // Resolved holds the contents of the referenced objects.

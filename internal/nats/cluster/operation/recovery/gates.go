@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 var (

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 func discarding(in *Input) { in.Cluster.Spec.AutomaticRecovery.DiscardUnreplicated = new(true) }

@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 func TestLeavingServerLeadsFirst(t *testing.T) {

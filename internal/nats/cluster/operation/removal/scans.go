@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 // This file maintains status.removalScans, whose requests package verify carries out. The scans precede the spare and

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 // zoned puts the servers into zones, and a stream with three replicas on q-0, q-1 and q-3.

@@ -10,15 +10,15 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
-	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 var (

@@ -9,9 +9,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/agent"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 )
 
 const (

@@ -7,10 +7,10 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 // The counts cannot tell a loss from the effect of a change that no observation has shown. The sidecars therefore

@@ -8,11 +8,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub/excuse"
-	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/agent"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/excuse"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/seqset"
 )
 
 func podWithSidecar() *corev1.Pod {

@@ -7,7 +7,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 )
 
 // A moment has the message counts of the servers a, b and c, and the ID of the process of c.

@@ -13,12 +13,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
-	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
-	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/seqset"
 )
 
 // This file combines the findings of scans with those of the counts. Equal counts do not clear what a scan has found.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 )
 
 var orders = v1beta1.GroupReference{Account: "shop", Stream: "orders"}

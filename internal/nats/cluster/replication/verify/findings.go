@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
 )
 
 // collectInterval keeps an unreachable sidecar from delaying every reconcile.

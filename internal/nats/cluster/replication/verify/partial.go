@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
 )
 
 // maxListedReplicas bounds the entries of all servers together, and so the size of the status.

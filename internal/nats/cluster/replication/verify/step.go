@@ -18,11 +18,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/agent"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
 )
 
 func TestLongScanAddsFewPolls(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 )
 
 // maxContentsBytes leaves half of a ConfigMap to the configuration.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
-	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 func TestContentsAreExpectedFromTheStopUntilTheCopyIsJudged(t *testing.T) {

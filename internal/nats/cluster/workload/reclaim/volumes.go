@@ -18,10 +18,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/recordformat"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/storecheck"
 )
 
 // updateVolumes adopts the PVCs that a user hands over, and writes the marker and the records of each server.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/nats/quota"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/quota"
 )
 
 // ConsumerPressure returns the StoragePressure condition if a stream is at or near the servers' default limit of

@@ -1,0 +1,325 @@
+// Package bucket reconciles GarageBuckets. Package key applies their keyPermissions and localAliases, so that each
+// permission has one writer.
+//
+// # Crash safety
+//
+// Garage chooses a bucket's ID, so the ID cannot be journalled first. A bucket is therefore created together with its
+// marker. A GarageBucket without a status finds its own bucket by that marker, and never mistakes another bucket with
+// the requested name for it. Aliases and settings are journalled before they are applied, and leave the journal after
+// they are removed. The marker repeats that journal. Package emptying has the argument for spec.deleteContents.
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/website"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// Survey returns the drift check of all buckets.
+func Survey(env managed.Env) managed.Survey[adminapi.Bucket] {
+	return managed.Survey[adminapi.Bucket]{
+		Observations: env.Buckets,
+		Clusters:     env.Client,
+		Pool:         env.Pool,
+		List:         (*adminapi.Client).ListBucketsInfo,
+		ID:           func(bucket adminapi.Bucket) string { return bucket.ID },
+		Agrees:       agrees,
+	}
+}
+
+// Setup registers the reconciler with the manager.
+func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
+	if err := mgr.Add(Survey(env)); err != nil {
+		return err
+	}
+
+	list := &v1beta1.GarageBucketList{}
+	heirs := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, object client.Object) []reconcile.Request {
+		if b := object.(*v1beta1.GarageBucket); b.Status.GlobalAlias != "" && b.Status.GlobalAlias != aliasOf(b) {
+			return env.Requests(ctx, list, managed.DeclaringAlias(b.Status.GlobalAlias))
+		}
+		return nil
+	})
+
+	watches := builder.ControllerManagedBy(mgr).
+		For(&v1beta1.GarageBucket{}, managed.Edits).
+		Watches(&v1beta1.GarageBucket{}, heirs).
+		Watches(&v1beta1.GarageKey{}, env.EnqueueLinked(list)).
+		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges)
+	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageBucket]{
+		Kind: resource.Kind[*v1beta1.GarageBucket]{
+			Name:         v1beta1.KindGarageBucket,
+			Object:       &v1beta1.GarageBucket{},
+			Finalizer:    v1beta1.FinalizerBucket,
+			ReadyReason:  v1beta1.ReasonSynced,
+			ReadyMessage: "The bucket matches the spec.",
+		},
+		Sync:     syncWithRoute,
+		Finalize: finalizeWithRoute,
+		Cluster:  func(bucket *v1beta1.GarageBucket) v1beta1.ObjectReference { return bucket.Spec.ClusterRef },
+	})
+}
+
+// A syncer is the state of one reconcile.
+type syncer struct {
+	*managed.Session
+	bucket *v1beta1.GarageBucket
+	// observed is Garage's latest report. isFresh is false if it is from an earlier reconcile.
+	observed adminapi.Bucket
+	isFresh  bool
+	limits   policy.Limits
+	// isNew is true if this reconcile created the bucket.
+	isNew bool
+}
+
+// hasBucket reports whether the status names a bucket that the GarageBucket has created, adopted or reclaimed.
+func hasBucket(bucket *v1beta1.GarageBucket) bool { return bucket.Status.BucketID != "" }
+
+// syncWithRoute updates the website's route even if the bucket has a problem, because a grant may have been withdrawn.
+func syncWithRoute(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
+	err := sync(ctx, session, bucket)
+	if resource.IsSkip(err) {
+		return err
+	}
+	routeErr := website.Sync(ctx, session, bucket)
+	return cmp.Or(err, routeErr)
+}
+
+// finalizeWithRoute keeps updating the website's route while a deletion waits. Once the GarageBucket is gone, the
+// garbage collector deletes the route.
+func finalizeWithRoute(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
+	err := finalize(ctx, session, bucket)
+	if err == nil || resource.IsSkip(err) || bucket.Status.WebsiteExposure == nil {
+		return err
+	}
+	routeErr := website.Sync(ctx, session, bucket)
+	return cmp.Or(err, routeErr)
+}
+
+func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
+	s := &syncer{Session: session, bucket: bucket}
+	started := time.Now()
+	if err := s.Authorize(ctx, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef); err != nil {
+		return s.evict(ctx, err)
+	}
+	if err := s.Connect(ctx, bucket.Spec.ClusterRef); err != nil {
+		return err
+	}
+
+	limitsErr := s.enforceLimits(ctx)
+	finalizerErr := s.AddFinalizer(ctx)
+	if err := cmp.Or(limitsErr, finalizerErr); err != nil {
+		return err
+	}
+	if err := s.ensureBucket(ctx); err != nil {
+		return err
+	}
+	if err := s.stopEmptying(ctx); err != nil {
+		return err
+	}
+
+	err := s.configure(ctx)
+	if resource.ReasonOf(err) == v1beta1.ReasonDisplaced || resource.IgnoreProblem(err) != nil {
+		s.Buckets.Forget(s.Target, s.observed.ID)
+		return err
+	}
+	if s.isFresh {
+		s.Buckets.Put(s.Target, s.observed.ID, s.Version(), s.observed, started)
+	}
+
+	s.fillStatus()
+	wantsWebsite := s.observed.Website.Enabled && bucket.Spec.Website != nil
+	if err == nil && wantsWebsite && !s.Target.ServesWebsites() {
+		err = resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The bucket is usable, but its website is not served.").
+			With(wait.Do("Set spec.webApi.enabled of the GarageCluster to true, or remove spec.website"))
+	}
+
+	permissionsErr := s.reportPermissions(ctx)
+	quotaErr := s.checkQuotas()
+	lossErr := s.resolveStoppedDeletion(ctx)
+	return cmp.Or(permissionsErr, lossErr, err, quotaErr)
+}
+
+// record keeps the result of a successful Admin API call. If it has no markers, the known ones stay.
+func (s *syncer) record(observed adminapi.Bucket, err error) error {
+	if err != nil {
+		return err
+	}
+	if len(observed.Markers) == 0 && observed.ID == s.observed.ID {
+		observed.Markers = s.observed.Markers
+	}
+	s.observed = observed
+	s.isFresh = true
+	return nil
+}
+
+func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
+	s := &syncer{Session: session, bucket: bucket}
+	id := bucket.Status.BucketID
+	isRetained := bucket.Spec.DeletionPolicy != v1beta1.DeletionDelete
+	if isRetained || isCancelled(bucket) {
+		if err := s.release(ctx); err != nil {
+			return err
+		}
+	}
+	if isRetained {
+		if id != "" {
+			s.Emit("BucketRetained", "Retained bucket %s. A GarageBucket with this name reclaims it", id)
+		}
+		return nil
+	}
+
+	// A cancellation comes first, because the bucket may have become empty since the request. It must also be
+	// possible from before the first object is deleted.
+	if isCancellable(bucket) || bucket.Spec.DeleteContents {
+		if err := s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending); err != nil {
+			return err
+		}
+		return s.deleteIfHeld(ctx)
+	}
+
+	deleteErr := s.deleteIfHeld(ctx)
+	if deleteErr == nil {
+		return nil
+	}
+
+	// The deletion has to wait. From now on, applying the manifest again must cancel it.
+	if err := s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending); err != nil {
+		return err
+	}
+	return deleteErr
+}
+
+// deleteIfHeld deletes the bucket, unless another resource holds it or the cluster is gone.
+func (s *syncer) deleteIfHeld(ctx context.Context) error {
+	bucket := s.bucket
+	if err := s.connect(ctx); err != nil {
+		gone := s.CheckClusterExists(ctx, bucket.Spec.ClusterRef)
+		if gone == nil {
+			return s.skippable(err)
+		}
+		s.warnOfLeftover(gone)
+		return nil
+	}
+
+	isHeld, err := s.observeHeld(ctx)
+	if errors.Is(err, adminapi.ErrNoSuchBucket) {
+		err = s.deleteEmptyingKeys(ctx)
+	}
+	if err != nil {
+		return s.skippable(err)
+	}
+	if !isHeld {
+		return nil
+	}
+
+	// The grant and its limits still apply, because keys can write for as long as the deletion waits.
+	denied := s.Authorize(ctx, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef)
+	denied = s.evict(ctx, denied)
+	if resource.ReasonOf(denied) == v1beta1.ReasonReferenceNotPermitted {
+		if err := s.release(ctx); err != nil {
+			return err
+		}
+	}
+
+	limitsErr := s.enforceLimits(ctx)
+	if err := cmp.Or(limitsErr, denied); err != nil {
+		return managed.Skippable(err)
+	}
+	bucket.Status.BucketID = s.observed.ID
+	return s.deleteBucket(ctx, s.observed.ID)
+}
+
+// observeHeld sets s.observed, and reports whether the GarageBucket holds that bucket. A GarageBucket that is being
+// deleted reclaims nothing. It returns adminapi.ErrNoSuchBucket if there is no bucket.
+func (s *syncer) observeHeld(ctx context.Context) (bool, error) {
+	if err := s.record(s.readMarkers(ctx)); err != nil {
+		return false, err
+	}
+
+	verdict, err := s.verdict(ctx)
+	if !hasBucket(s.bucket) {
+		return verdict == owner.Held && s.hasIdentity(s.observed), nil
+	}
+	if verdict != owner.Held && verdict != owner.Unmarked {
+		s.Events.Warning(s.bucket, nil, "CleanupSkipped", "Finalize", "Nothing was deleted: the bucket has another owner")
+		return false, nil
+	}
+	return true, err
+}
+
+// readMarkers returns the bucket that the GarageBucket may hold. It tries the list of buckets and then the single
+// bucket, because tenants can make either reply too large to read.
+func (s *syncer) readMarkers(ctx context.Context) (adminapi.Bucket, error) {
+	all, err := s.Inventory.Buckets(ctx, s.Garage, s.Started)
+	id := cmp.Or(s.bucket.Status.BucketID, s.bucket.Spec.BucketID, marker.FindBucket(all, s.Identity(), s.alias()))
+	if listed, found := lists.Lookup(all, func(bucket adminapi.Bucket) bool { return bucket.ID == id }); found {
+		return listed, nil
+	}
+
+	switch {
+	case adminapi.IgnoreTooLarge(err) != nil:
+		return adminapi.Bucket{}, err
+	case hasBucket(s.bucket):
+		err := s.read(ctx, id)
+		return s.observed, err
+	case adminapi.IsTooLarge(err):
+		return s.Garage.GetBucketByAlias(ctx, s.alias())
+	}
+	return adminapi.Bucket{}, adminapi.ErrNoSuchBucket
+}
+
+func (s *syncer) deleteBucket(ctx context.Context, id string) error {
+	managers, err := s.ListBuckets(ctx, managed.WithBucketID(id))
+	managers = slices.DeleteFunc(managers, func(other v1beta1.GarageBucket) bool { return !s.isCredible(other) })
+	if err != nil {
+		return err
+	}
+	if !policy.DeletesBucket(s.bucket, managers) {
+		return nil
+	}
+
+	err = s.deleteIfEmpty(ctx, id)
+	if errors.Is(err, adminapi.ErrBucketNotEmpty) {
+		if err := s.record(s.Garage.GetBucket(ctx, id)); err != nil {
+			return s.skippable(err)
+		}
+		s.fillStatus()
+		err = s.deleteContents(ctx, managers)
+	}
+	if err != nil {
+		return err
+	}
+
+	s.Emit("BucketDeleted", "Deleted bucket %s and any incomplete uploads", id)
+	return s.deleteEmptyingKeys(ctx)
+}
+
+// deleteIfEmpty sends no request while objects are being deleted, because Garage would read all their tombstones.
+func (s *syncer) deleteIfEmpty(ctx context.Context, id string) error {
+	if _, isHalfway := s.Inventory.LastDeleted(s.bucket); isHalfway {
+		return adminapi.ErrBucketNotEmpty
+	}
+	return s.Garage.DeleteBucket(ctx, id)
+}

@@ -1,0 +1,280 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/account"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/resolver"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/revocation"
+)
+
+// finalize hands the deletion to the NatsOperator, which retries it for as long as the last JWT is valid. An account
+// that has to wait stays in service, so it still needs renewals and revocations.
+func (a *accountRun) finalize(ctx context.Context) error {
+	a.RequeueAfter(a.RetryPeriod)
+	if hasEmptyStatus(a.Object) {
+		if err := a.sync(ctx, false /* disable */); err != nil {
+			return err
+		}
+		return resource.Waiting(v1beta1.ReasonPending, "Finding the key to delete.")
+	}
+
+	empty, remains := a.checkDeletion(ctx)
+	if resource.ReasonOf(remains) != "" {
+		return a.awaitStreams(ctx, remains)
+	}
+	if remains != nil {
+		return remains
+	}
+
+	removeErr := a.remove(ctx, empty)
+	listErr := a.listUsers(ctx)
+	if err := cmp.Or(removeErr, listErr); err != nil {
+		return err
+	}
+
+	err := a.history.saveAccount(ctx, &a.State, a.operator.Status.PublicKey)
+	return resource.IgnoreProblem(err)
+}
+
+// awaitStreams keeps an account in service while its deletion waits, and returns the reason.
+func (a *accountRun) awaitStreams(ctx context.Context, remains error) error {
+	// In a terminating namespace, a tenant that issues its own users could otherwise keep them by keeping a stream.
+	id := a.ID()
+	namespace := &corev1.Namespace{}
+	err := a.Live.Get(ctx, client.ObjectKey{Name: id.Namespace}, namespace)
+	if apierrors.IsForbidden(err) {
+		if readErr := a.CheckCurrent(ctx); apierrors.IsForbidden(readErr) {
+			// The controller's RoleBinding was deleted with the namespace, so it cannot keep the account in service.
+			removeErr := a.remove(ctx, false /* empty */)
+			return cmp.Or(removeErr, err)
+		}
+	}
+	if err != nil {
+		log.FromContext(ctx).Error(err, "Cannot check whether the namespace is being deleted")
+	}
+
+	wasDisabled := a.JWT != "" && len(a.Status.SigningKeys) == 0
+	disable := isDeleting(namespace) || wasDisabled
+	blocked := resource.WaitOf(remains)
+	if disable {
+		blocked = blocked.Gate.Closed(
+			"The account may have streams, and allows no connections because its namespace is being deleted.")
+	} else {
+		blocked.Remedies = slices.Insert(blocked.Remedies, 0, canceldeletion.Remedy)
+	}
+
+	if err := a.sync(ctx, disable); resource.IgnoreProblem(err) != nil {
+		return err
+	}
+
+	// This creates the account again if its manifest was applied, and then returns a Skip. It follows sync, so the
+	// account's record has every revocation.
+	if !isDeleting(namespace) {
+		if err := a.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending); err != nil {
+			return err
+		}
+	}
+	return resource.Blocked(blocked).
+		With(a.acceptAccessLoss().Remedy("To continue, leave the streams in a disabled account"))
+}
+
+func (a *accountRun) acceptAccessLoss() consent.Consent {
+	return consent.Consent{
+		On:    a.Object,
+		Key:   v1beta1.AnnotationAcceptStreamAccessLoss,
+		Token: a.Object.GetName(),
+		Loss:  loss.Loss{loss.Whole("access to the streams of account", a.Object.GetName())},
+	}
+}
+
+// checkDeletion returns a problem if the deletion must wait for streams, and reports whether it found none. An account
+// without its NatsOperator or grant cannot stay in service, so it does not wait. Neither does a displaced one.
+func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) {
+	if a.acceptAccessLoss().Given() || !a.WasPushed() {
+		return false, nil
+	}
+	if err := refs.Resolve(ctx, a.Client, a.Object, a.Operator(), &a.operator); err != nil {
+		return false, resource.IgnoreProblem(err)
+	}
+	if a.isRemovalRecorded() {
+		return false, nil
+	}
+	if displaced := a.refreshHolder(ctx); displaced {
+		return false, nil
+	}
+	err = a.CheckDeletion(a.listStreams(ctx), a.Clock.Now())
+	return err == nil, err
+}
+
+// refreshHolder updates status.ownership from the servers, and reports whether another object has the account.
+// The NatsOperator must be loaded.
+func (a *accountRun) refreshHolder(ctx context.Context) (displaced bool) {
+	err := a.checkHolder(ctx)
+	return resource.ReasonOf(err) == v1beta1.ReasonDisplaced || a.IsDisplaced() || a.CheckNamespace() != nil
+}
+
+// hasSystemConnection reports whether a system connection exists, working or not.
+func (r *shared) hasSystemConnection(ctx context.Context) bool {
+	_, err := r.roster.Servers(ctx)
+	return !errors.Is(err, resolver.ErrNotConfigured)
+}
+
+func (a *accountRun) listStreams(ctx context.Context) account.Lister {
+	return func(withConsumers bool) ([]claims.Stream, error) {
+		servers, err := a.roster.Servers(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return servers.Streams(ctx, a.Status.PublicKey, withConsumers)
+	}
+}
+
+// withdraw deletes or disables an account that lost its grant. It keeps the key and the revocations. It never waits for
+// streams, because a tenant could then keep its access by keeping a stream.
+func (a *accountRun) withdraw(ctx context.Context) error {
+	if err := refs.ConfirmDenial(ctx, a.Live, a.Object, a.Operator()); err != nil {
+		return err
+	}
+	if err := a.remove(ctx, false /* empty */); err != nil {
+		return err
+	}
+	a.clearJWT()
+	return nil
+}
+
+// remove asks the NatsOperator to remove the account from every server, and also sends the first request itself,
+// because the NatsOperator may be about to disappear. If no server gets the request, remove records the account as
+// not revoked.
+func (a *accountRun) remove(ctx context.Context, empty bool) error {
+	if !a.OwnsServerAccount() {
+		return a.reportUnadoptedUsers(ctx)
+	}
+
+	id := a.Operator()
+	if err := a.Client.Get(ctx, id.ObjectKey, &a.operator); client.IgnoreNotFound(err) != nil {
+		return err
+	}
+	if displaced := a.refreshHolder(ctx); displaced {
+		return nil
+	}
+
+	if !empty && !a.isRemovalRecorded() {
+		remains := a.CheckDeletion(a.listStreams(ctx), a.Clock.Now())
+		empty = remains == nil
+	}
+
+	entry := a.Removal(empty, a.Clock.Now())
+	defer lock(a.deletions, id.String())()
+
+	err := a.Live.Get(ctx, id.ObjectKey, &a.operator)
+	if apierrors.IsNotFound(err) {
+		return a.reportValid(ctx, id.String()+" does not exist.")
+	}
+
+	inUse := a.checkKey(ctx, entry.PublicKey)
+	if err := cmp.Or(err, inUse); err != nil {
+		return resource.IgnoreProblem(err)
+	}
+	return a.sendRemoval(ctx, entry)
+}
+
+// sendRemoval records the removal, unless an earlier one is recorded, and sends it to the servers.
+func (a *accountRun) sendRemoval(ctx context.Context, entry v1beta1.DeletedAccount) error {
+	var unrecorded error
+	if i := a.removalIndex(); i >= 0 {
+		entry = a.operator.Status.DeletedAccounts[i]
+	} else {
+		unrecorded = a.recordRemoval(ctx, entry)
+	}
+
+	err := a.removeAccounts(ctx, &a.operator, entry)
+	switch {
+	case unrecorded != nil || errors.Is(err, claims.ErrSameSecond):
+		return cmp.Or(unrecorded, err)
+	case err == nil || resource.ReasonOf(err) == v1beta1.ReasonServersBehind:
+		return nil
+	default:
+		return a.reportValid(ctx, fmt.Sprintf("No server confirmed the removal, which %s retries. %v", a.Operator(), err))
+	}
+}
+
+func (a *accountRun) recordRemoval(ctx context.Context, entry v1beta1.DeletedAccount) error {
+	a.operator.Status.DeletedAccounts = append(a.operator.Status.DeletedAccounts, entry)
+	if err := a.Client.Status().Update(ctx, &a.operator); err != nil {
+		return fmt.Errorf("recording the deletion in %s: %w", a.Operator(), err)
+	}
+	reason := "AccountDeleted"
+	format := "Deleting %s (%s) from the servers."
+	if entry.State == v1beta1.DeletedAccountDisabled {
+		reason = "AccountDisabled"
+		format = "Disabling %s (%s). Its streams stay on the servers."
+	}
+	a.Events.Action(&a.operator, a.Object, reason, "Delete", fmt.Sprintf(format, a.ID(), entry.PublicKey))
+	return nil
+}
+
+func (a *accountRun) isRemovalRecorded() bool { return a.removalIndex() >= 0 }
+
+// removalIndex returns the account's position in the NatsOperator's status.deletedAccounts, or -1.
+func (a *accountRun) removalIndex() int {
+	return slices.IndexFunc(a.operator.Status.DeletedAccounts, func(entry v1beta1.DeletedAccount) bool {
+		return entry.PublicKey == a.Status.PublicKey
+	})
+}
+
+// cancelRemoval stops the NatsOperator from removing an account that was recreated or admitted again.
+func (a *accountRun) cancelRemoval(ctx context.Context) error {
+	i := a.removalIndex()
+	if i < 0 {
+		return nil
+	}
+	defer lock(a.deletions, a.Operator().String())()
+	if err := a.CheckCurrent(ctx); err != nil { // a stale cache may still show the account whose deletion is recorded
+		return err
+	}
+	a.operator.Status.DeletedAccounts = slices.Delete(a.operator.Status.DeletedAccounts, i, i+1)
+	return a.Client.Status().Update(ctx, &a.operator)
+}
+
+// reportValid records that the servers may still accept the account, if it was ever pushed to them.
+func (a *accountRun) reportValid(ctx context.Context, cause string) error {
+	if !a.WasPushed() {
+		return nil
+	}
+	return a.unrevoked.record(ctx, a.ID(), v1beta1.RevokedKey{PublicKey: a.Status.PublicKey}, a.Operator(), cause)
+}
+
+// reportUnadoptedUsers reports the users that were signed before the adoption of their account was blocked.
+func (a *accountRun) reportUnadoptedUsers(ctx context.Context) error {
+	if len(a.Status.DroppedClaims) == 0 || a.JWT == "" {
+		return nil
+	}
+
+	err := a.listUsers(ctx)
+	for i := range a.users.Items {
+		if user := &a.users.Items[i]; user.Status.PublicKey != "" {
+			key := revocation.Recorded(user.Status, a.Clock.Now())
+			recordErr := a.unrevoked.record(ctx, refs.Of(user), key, a.ID(),
+				"The account was never adopted, and stays on the servers.")
+			err = errors.Join(err, recordErr)
+		}
+	}
+	return err
+}

@@ -1,0 +1,224 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/revocation"
+)
+
+// finalize revokes the user, waits for the servers, closes its connections and deletes its Secret, in that order.
+func (u *userRun) finalize(ctx context.Context) error {
+	err := u.loadAccount(ctx)
+	// These reasons are written together with the journal.
+	reasons := []string{v1beta1.ReasonRevoking, v1beta1.ReasonDistributing, v1beta1.ReasonKicking}
+	ready := findCondition(u.User.Status.Conditions, v1beta1.ConditionReady)
+	journalled := slices.Contains(reasons, ready.Reason) && len(u.User.Status.ReplacedKeys) > 0
+	if !journalled {
+		revokeErr := u.revokeAll(ctx)
+		err = errors.Join(err, revokeErr)
+	}
+	if err != nil {
+		return err
+	}
+
+	if err := u.awaitRevocation(ctx); err != nil {
+		return err
+	}
+
+	accountGone := u.Account.Object == nil
+	if accountGone && len(u.User.Status.ReplacedKeys) > 0 {
+		if err := u.histories.archive(ctx, u.accountID, u.AddToArchive); err != nil {
+			return err
+		}
+	}
+	return u.deleteSecrets(ctx)
+}
+
+// awaitRevocation returns a problem until the journalled keys are revoked and disconnected, or reported as unrevoked.
+func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
+	phase := u.phase(ctx)
+	if phase == revocation.Distributing || phase == revocation.Kicking {
+		if u.locksOutController(ctx) {
+			phase = revocation.Abandoned // the account pushes the revocation when the user is created again
+		}
+	}
+
+	switch phase {
+	case revocation.Revoking:
+		err = resource.Waiting(v1beta1.ReasonRevoking,
+			"Waiting for %s to revoke the user.", u.accountID).With(u.accountID.Inspect(v1beta1.ConditionReady))
+	case revocation.Distributing:
+		err = resource.Waiting(v1beta1.ReasonDistributing,
+			"Waiting for every server to confirm the revocation.").With(u.accountID.Inspect(v1beta1.ConditionDistributed))
+	case revocation.Kicking:
+		err = u.kick(ctx)
+		if err != nil {
+			err = resource.Waiting(v1beta1.ReasonKicking,
+				"The user is revoked, but may still be connected: %v", err).
+				With(u.accountID.Inspect(v1beta1.ConditionDistributed)).After(time.Second)
+		}
+	case revocation.Abandoned:
+		err = u.reportJournal(ctx)
+	case revocation.Done: // nothing to wait for
+	}
+	return err
+}
+
+// locksOutController reports whether the system connection uses this user's Secret and no longer works.
+func (u *userRun) locksOutController(ctx context.Context) bool {
+	if u.User.Namespace != u.systemConnection.Namespace {
+		return false
+	}
+	var connection natsv1beta1.NatsConnection
+	if err := u.cache.Get(ctx, u.systemConnection, &connection); err != nil {
+		return false
+	}
+	_, err := u.roster.Servers(ctx)
+	name := connection.Spec.Credentials.SecretKeyRef.Name
+	return err != nil && name != "" && name == keys.CredentialsOf(u.User).Name
+}
+
+// reportJournal records that servers may still accept the journalled keys.
+func (u *userRun) reportJournal(ctx context.Context) (err error) {
+	for _, key := range u.User.Status.ReplacedKeys {
+		recordErr := u.unrevoked.record(ctx, refs.Of(u.User), key, u.accountID,
+			"The account, its NatsOperator or the system connection no longer exists.")
+		err = errors.Join(err, recordErr)
+	}
+	return err
+}
+
+// withdraw revokes a user that lost its grant or role, and deletes its Secret after journalling the key.
+func (u *userRun) withdraw(ctx context.Context, denial error) error {
+	if status := u.User.Status; status.PublicKey == "" && status.SecretRef.Name == "" {
+		return nil // a restore may still create the grant. Otherwise, the account revokes a recorded key as an orphan
+	}
+	if refs.IsDenied(denial) {
+		if err := refs.ConfirmDenial(ctx, u.Live, u.User, u.accountID); err != nil {
+			return err
+		}
+	}
+
+	loadErr := u.loadAccount(ctx)
+	revokeErr := u.revokeAll(ctx)
+	if err := errors.Join(loadErr, revokeErr); err != nil {
+		return err
+	}
+
+	u.ClearKey()
+	u.SetCondition(v1beta1.ConditionReady, false, resource.ReasonOf(denial), denial.Error())
+	if err := u.SaveStatus(ctx); err != nil {
+		return err
+	}
+	return u.deleteSecrets(ctx)
+}
+
+// revokeAll journals every key of the user. It journals the recorded key even if it returns an error.
+func (u *userRun) revokeAll(ctx context.Context) error {
+	creds, unread := u.keys.ReadCredentials(ctx, u.OwnerID, u.User)
+	if unread != nil {
+		creds = keys.Credentials{}
+	}
+	denial := refs.Authorize(ctx, u.Client, u.User, u.accountID)
+	if denial == nil && u.Claims != nil { // a key that was never issued also takes room in the revocation list
+		secretKeyDenial := u.admit(ctx, creds.Key.Public)
+		specKeyDenial := u.admit(ctx, u.User.Spec.PublicKey)
+		denial = cmp.Or(secretKeyDenial, specKeyDenial)
+	}
+	u.RevokeAll(creds, denial == nil)
+	return errors.Join(resource.IgnoreProblem(unread), resource.IgnoreProblem(denial))
+}
+
+// deleteSecrets deletes the Secrets named in the spec and in the status.
+func (u *userRun) deleteSecrets(ctx context.Context) error {
+	for name := range sets.New(keys.CredentialsOf(u.User).Name, u.User.Status.SecretRef.Name) {
+		if err := u.keys.DeleteCredentials(ctx, u.OwnerID, u.User, name); err != nil {
+			return err
+		}
+	}
+	u.User.Status.SecretRef.Name = ""
+	return nil
+}
+
+// loadAccount reads the account regardless of grants, because a user must be revoked after losing its grant.
+func (u *userRun) loadAccount(ctx context.Context) error {
+	object := refs.EmptyAccount(u.accountID.Kind)
+	err := u.Client.Get(ctx, u.accountID.ObjectKey, object)
+	if apierrors.IsNotFound(err) {
+		err = u.Live.Get(ctx, u.accountID.ObjectKey, object)
+	}
+	if err != nil {
+		return client.IgnoreNotFound(err)
+	}
+	return u.setAccount(ctx, object)
+}
+
+func (u *userRun) phase(ctx context.Context) revocation.Phase {
+	return u.Phase(u.systemConnection.Name != "", u.hasSystemConnection(ctx))
+}
+
+// pruneJournal clears the journal of a live user when the servers have the revocations, or after reporting that they
+// cannot get them. Servers close the affected connections themselves. An account that is recreated with the same keys
+// needs the journal.
+func (u *userRun) pruneJournal(ctx context.Context) error {
+	if len(u.User.Status.ReplacedKeys) == 0 {
+		return nil
+	}
+
+	u.RequeueAfter(u.RetryPeriod)
+	if err := u.loadAccount(ctx); err != nil {
+		return err
+	}
+	if accountGone := u.Account.Object == nil; accountGone {
+		return nil
+	}
+
+	phase := u.phase(ctx)
+	if phase == revocation.Abandoned {
+		if err := u.reportJournal(ctx); err != nil {
+			return err
+		}
+	}
+
+	if phase != revocation.Revoking && phase != revocation.Distributing {
+		u.User.Status.ReplacedKeys = nil
+	}
+	return nil
+}
+
+// kick returns nil when every server reports that the revoked keys have no connection.
+func (u *userRun) kick(ctx context.Context) error {
+	servers, err := u.roster.Servers(ctx)
+	if err != nil {
+		return err
+	}
+
+	for _, key := range u.User.Status.ReplacedKeys {
+		if u.IsTaken(key.PublicKey) { // another user has claimed this replaced key and has a newer JWT
+			continue
+		}
+		found, err := servers.Kick(ctx, u.Account.Status.PublicKey, key.PublicKey)
+		if found > 0 {
+			u.Events.Action(u.User, nil, "UserKicked", "Kick", fmt.Sprintf("Closed %d connections.", found))
+			return cmp.Or(err, errors.New("the last check found connections"))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

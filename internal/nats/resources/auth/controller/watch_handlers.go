@@ -1,0 +1,160 @@
+package controller
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/revocation"
+)
+
+// recordDelay batches the changes to one record, so that creating many users does not rewrite it for each of them.
+const recordDelay = time.Second
+
+// onChange drops the updates that leave an object's summary unchanged.
+func onChange[P client.Object](summary func(P) any) builder.Predicates {
+	return builder.WithPredicates(predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		before, _ := e.ObjectOld.(P)
+		after, _ := e.ObjectNew.(P)
+		return !reflect.DeepEqual(summary(before), summary(after))
+	}})
+}
+
+// operatorSummary returns what the accounts of a NatsOperator depend on.
+func operatorSummary(operator *v1beta1.NatsOperator) any {
+	system := operator.Status.SystemAccount
+	return []any{operator.Generation, operator.Status.JWT, system.PublicKey, system.JWT == ""}
+}
+
+// accountSummary returns what the ready users and importers of an account depend on. It omits the JWT, so that one
+// revocation does not reconcile all of them.
+func accountSummary(object client.Object) any {
+	view := refs.View(object)
+	rotating := view.Is(v1beta1.ConditionRetiringKeysInUse)
+	return []any{
+		object.GetGeneration(), view.Status.PublicKey, view.Status.SigningKeys,
+		view.LacksSystemConnection(), rotating && view.Is(v1beta1.ConditionDistributed),
+		revocation.List(view.Status.Revocations)[jwt.All],
+		view.IsDisplaced(), view.Is(v1beta1.ConditionRevocationsUnrecovered),
+	}
+}
+
+// pendingRevocations returns what an account must react to at once.
+func pendingRevocations(user *v1beta1.NatsUser) any {
+	return []any{user.Status.ReplacedKeys, !user.DeletionTimestamp.IsZero()}
+}
+
+// hasEmptyStatus reports whether a user or account was never reconciled, or lost its status.
+func hasEmptyStatus(object client.Object) bool {
+	if user, ok := object.(*v1beta1.NatsUser); ok {
+		return len(user.Status.Conditions) == 0
+	}
+	return len(refs.View(object).Status.Conditions) == 0
+}
+
+// requests returns a request for each matching object. kind is an empty list and is not modified.
+func (r *shared) requests(
+	ctx context.Context, kind client.ObjectList, options ...client.ListOption,
+) []reconcile.Request {
+	list, _ := kind.DeepCopyObject().(client.ObjectList)
+	r.list(ctx, list, options...)
+	return manager.Requests(list)
+}
+
+// list reads the cache without waiting for pending writes, which would block the delivery of events.
+func (r *shared) list(ctx context.Context, list client.ObjectList, options ...client.ListOption) {
+	options = append(options, client.UnsafeDisableDeepCopy, client.DisableReadYourWritesConsistency)
+	if err := r.cache.List(ctx, list, options...); err != nil && ctx.Err() == nil {
+		log.FromContext(ctx).Error(err, "Cannot list the affected objects; waiting for the next resync")
+	}
+}
+
+// enqueueReferrers enqueues the objects of one kind that reference the changed object.
+func (r *shared) enqueueReferrers(kind client.ObjectList) handler.EventHandler {
+	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, object client.Object) []reconcile.Request {
+		return r.requests(ctx, kind, refs.To(refs.Of(object)))
+	})
+}
+
+// enqueueRevokingAccount enqueues the account of a user that has keys to revoke.
+func enqueueRevokingAccount(kind string) handler.EventHandler {
+	return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, object client.Object) []reconcile.Request {
+		user, ok := object.(*v1beta1.NatsUser)
+		if !ok || string(user.Spec.AccountRef.Kind) != kind || !isRevoking(user) {
+			return nil
+		}
+		return []reconcile.Request{{NamespacedName: refs.AccountTarget(user, user.Spec.AccountRef).ObjectKey}}
+	})
+}
+
+func isRevoking(user *v1beta1.NatsUser) bool {
+	return !user.DeletionTimestamp.IsZero() || len(user.Status.ReplacedKeys) > 0
+}
+
+// waitingUsers returns the users that wait for a change in their account's status.
+func (r *shared) waitingUsers(ctx context.Context, object client.Object) []reconcile.Request {
+	var users v1beta1.NatsUserList
+	r.list(ctx, &users, refs.To(refs.Of(object)))
+	signingKeys := refs.View(object).Status.SigningKeys
+	var found []reconcile.Request
+	for i := range users.Items {
+		user := &users.Items[i]
+		if isRevoking(user) || !slices.Contains(signingKeys, user.Status.Issuer) {
+			found = append(found, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(user)})
+		}
+	}
+	return found
+}
+
+// stepdownImporters returns the system accounts that import from an account.
+func (r *shared) stepdownImporters(ctx context.Context, object client.Object) []reconcile.Request {
+	view := refs.View(object)
+	if !view.ExportsStepdown() {
+		return nil
+	}
+	return r.requests(ctx, &v1beta1.NatsSystemAccountList{}, refs.To(view.Operator()))
+}
+
+// enqueueRecordOwner enqueues the parent of the given kind whose record lists a changed user or account, after
+// recordDelay.
+func enqueueRecordOwner(kind string) handler.EventHandler {
+	type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
+	enqueue := func(object client.Object, q queue) {
+		if parent, _ := recordSummary(object); parent.Kind == kind {
+			q.AddAfter(reconcile.Request{NamespacedName: parent.ObjectKey}, recordDelay)
+		}
+	}
+
+	return handler.Funcs{
+		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) {
+			_, before := recordSummary(e.ObjectOld)
+			if _, after := recordSummary(e.ObjectNew); before != after {
+				enqueue(e.ObjectNew, q)
+			}
+		},
+		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q queue) { enqueue(e.Object, q) },
+	}
+}
+
+// recordSummary returns the parent of a user or account, and the values that the parent's record depends on.
+func recordSummary(object client.Object) (parent refs.ID, summary [2]any) {
+	if user, ok := object.(*v1beta1.NatsUser); ok {
+		return refs.AccountTarget(user, user.Spec.AccountRef), [2]any{user.Status.PublicKey, user.Status.ObservedGeneration}
+	}
+	view := refs.View(object)
+	return view.Operator(), [2]any{view.Status.PublicKey, view.WasPushed()}
+}
