@@ -44,7 +44,7 @@ func undeclaredAccess(bucket adminapi.Bucket, hasGarageBucket bool) (keys []admi
 	for _, key := range bucket.Keys {
 		label, marked := marker.SplitKey(key.Name)
 		isOfJob := keyplan.LabelOf(adminapi.Key{Name: key.Name}) != ""
-		isOwnBucket := key.Permissions.Owner && len(key.LocalAliases) > 0 && !hasGarageBucket
+		isOwnBucket := len(key.LocalAliases) > 0 && !hasGarageBucket
 		if !isOfJob && (marked.IsZero() || isOwnBucket) {
 			key.Name = label
 			keys = append(keys, key)
@@ -196,7 +196,7 @@ func (r *configuration) addAccess(ctx context.Context, key adminapi.BucketKey) e
 	if hasAccess(r.observed, key) {
 		return nil
 	}
-	isOwnBucket := len(key.LocalAliases) > 0 && settingsOf(r.Target).Marker == ""
+	isOwnBucket := key.Permissions.Owner && len(key.LocalAliases) > 0 && settingsOf(r.Target).Marker == ""
 	if !isOwnBucket || r.cluster.isTenant() {
 		r.Withheld = append(r.Withheld, what)
 		return nil

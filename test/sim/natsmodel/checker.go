@@ -325,7 +325,9 @@ func (c *Checker) wroteSet(write apimodel.Write, call *fault.Call, known issued)
 		c.wroteRunning(server, call, known)
 	}
 
-	if !marks {
+	if marks {
+		c.markedRestart(server, write, known)
+	} else {
 		c.wroteTemplate(server, write, call, known)
 	}
 	c.down[server] = true

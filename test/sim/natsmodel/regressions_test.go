@@ -92,6 +92,7 @@ func TestRegressions(t *testing.T) {
 			cluster: natsCluster(3, jetStreamOn),
 			play: func(_ context.Context, h *driver) {
 				h.oneMinorUp()
+				h.runReconcile(h.Instances[0], 150) // one may still be in progress
 				h.inject(Minors, "edit: a minor version up", "")
 				h.runReconcile(h.Instances[0], 150)
 				h.inject(Failures, "freeze the process", h.untilOneRunsIt())

@@ -28,6 +28,8 @@ type configTrack struct {
 	// edited is true if the user wrote the StatefulSet. Known exception: its template may predate a reload, so
 	// reverting the edit restarts the server.
 	edited bool
+	// markedWithoutUser is true if the Pod was marked for a restart while no reload could be requested.
+	markedWithoutUser bool
 	// shared is true if two instances requested the reload.
 	shared bool
 }
@@ -77,6 +79,7 @@ func (c *Checker) trackOf(server string, p *process) *configTrack {
 	case before == nil:
 	case before.id == p.id:
 		c.Reloaded++
+		next.markedWithoutUser = before.markedWithoutUser
 	default:
 		next.begun = before.begun
 		next.justified = before.justified
@@ -171,6 +174,14 @@ func applies(config *corev1.ConfigMap) v1beta1.ApplyMethod {
 
 func serverOfConfig(name string) string { return name[:len(name)-len("-config")] }
 
+// markedRestart records a restart that begins for want of a system user. The mark precedes the new configuration, and
+// commits the controller to the restart even if it crashes and the user is back afterwards.
+func (c *Checker) markedRestart(server string, write apimodel.Write, known issued) {
+	if at := c.configs[server]; at != nil && markOf(write.After) != "" && c.noSystemUserAt >= known.observation.start {
+		at.markedWithoutUser = true
+	}
+}
+
 // wroteTemplate checks that a running server is not restarted while a reload would be enough.
 func (c *Checker) wroteTemplate(server string, write apimodel.Write, call *fault.Call, known issued) {
 	at := c.configs[server]
@@ -179,7 +190,8 @@ func (c *Checker) wroteTemplate(server string, write apimodel.Write, call *fault
 	if at == nil || before == nil || after == nil {
 		return
 	}
-	decided := at.justified || at.superseded || at.edited
+	decided := at.justified || at.superseded || at.edited || at.markedWithoutUser
+	at.markedWithoutUser = false
 	at.begun = false
 	at.justified = false
 	at.superseded = false
