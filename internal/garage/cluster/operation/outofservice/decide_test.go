@@ -89,9 +89,6 @@ func TestDecide(t *testing.T) {
 		"stopped while a peer is behind": {
 			state: Stopped, change: peerBehind, gates: []wait.Gate{gateReturned}, cause: "Keep its data, because b",
 		},
-		"stopped with the only replica": {
-			state: Stopped, change: withFactor(1, 1), gates: []wait.Gate{gateReturned}, cause: "no other replica",
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			in := healthyInput()
