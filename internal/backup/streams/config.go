@@ -23,7 +23,7 @@ func (r *Restore) config(archived object, current *description) object {
 	metadata := r.removeOwner(config)
 	delete(metadata, restoredKey)
 	metadata[restoringKey] = r.ID
-	metadata[copyKey] = r.copyID()
+	metadata[metadataCopy] = r.copyID()
 	if r.isRenamed() {
 		r.detach(config)
 	}

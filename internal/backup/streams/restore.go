@@ -24,8 +24,8 @@ const (
 	restoringKey = "backup.holdfast.dev/restoring"
 	// restoredKey replaces restoringKey when the stream is complete.
 	restoredKey = "backup.holdfast.dev/restored"
-	// copyKey identifies the archive, so that another restore of it can continue where this one has ended.
-	copyKey = "backup.holdfast.dev/copy"
+	// metadataCopy identifies the archive, so that another restore of it can continue where this one has ended.
+	metadataCopy = "backup.holdfast.dev/copy"
 
 	// The JetStream controller's marker. The identity outlives a resource, and the owner is its UID.
 	markerPrefix = "jetstream.nats.mikluko.io/"
@@ -76,7 +76,7 @@ func (r *Restore) copyID() string { return digest.Of(r.Item.Files) }
 
 // isFromCopy reports whether a stream, which may be nil, was written by any restore of the same copy.
 func (r *Restore) isFromCopy(d *description) bool {
-	return d != nil && d.Config.child("metadata")[copyKey] == r.copyID()
+	return d != nil && d.Config.child("metadata")[metadataCopy] == r.copyID()
 }
 
 // facts describes a stream, which may be nil, for the decisions about it.

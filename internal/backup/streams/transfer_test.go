@@ -23,7 +23,9 @@ func TestArchiveThatFailsItsCheckIsNotCompleted(t *testing.T) {
 		return mismatch
 	}}
 
-	g.Expect(c.send(t.Context(), a, a.Config, edits{}, &expectation{stream: "LONG"})).Error().To(gomega.MatchError(mismatch))
+	g.Expect(c.send(t.Context(), a, a.Config, edits{}, &expectation{stream: "LONG"})).
+		Error().
+		To(gomega.MatchError(mismatch))
 
 	g.Expect(must.Get(c.describe(t.Context(), "LONG")).State.LastSeq).To(gomega.BeNumerically("<", a.State.LastSeq))
 }

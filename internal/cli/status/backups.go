@@ -54,7 +54,7 @@ type Backup struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-func (b Backup) print(p *view.Printer) {
+func (b Backup) printAge(p *view.Printer) {
 	if b.StartedAt == nil {
 		p.Field(view.Yellow, "Backup", b.Problem)
 		return
@@ -269,7 +269,8 @@ func (s *Schedule) print(p *view.Printer) {
 		p.Field(view.Green, "Last verified", fmt.Sprintf("%s ago: run %s, %s", view.Age(run.StartedAt.Time), run.Name,
 			msgfmt.Size(run.Bytes)))
 	}
-	if c := s.OldestCopy; s.hasOlderCopy() {
+	if s.hasOlderCopy() {
+		c := s.OldestCopy
 		p.Field(view.Yellow, "Oldest copy", c.Kind+" "+backups.ItemName(c.Item)+": "+backups.Age(c.StartedAt))
 	}
 

@@ -46,7 +46,9 @@ func BenchmarkRestoreStream(b *testing.B) {
 	}, time.Minute).Should(gomega.BeNumerically(">", 35*time.Second))
 
 	syscall.Sync()
-	theirs := seconds(func() { shell(b, "nats stream restore $OUT --no-progress", append(accounts[1].asContext(), out)...) })
+	theirs := seconds(
+		func() { shell(b, "nats stream restore $OUT --no-progress", append(accounts[1].asContext(), out)...) },
+	)
 	catchUp := seconds(func() { accounts[1].awaitMajority(b, "BIG") })
 	must.Do(accounts[1].DeleteStream(b.Context(), "BIG"))
 

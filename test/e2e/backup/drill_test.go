@@ -130,8 +130,10 @@ func (d *drill) startOffsite() {
 }
 
 func (d *drill) awaitResources() {
-	d.kubectl("wait -A --all natsstreams,natsconsumers,natskeyvalues,natsobjectstores,natsusers,garagebuckets,garagekeys " +
-		"--for=condition=Ready --timeout=8m")
+	d.kubectl(
+		"wait -A --all natsstreams,natsconsumers,natskeyvalues,natsobjectstores,natsusers,garagebuckets,garagekeys " +
+			"--for=condition=Ready --timeout=8m",
+	)
 }
 
 func (d *drill) startCluster() {

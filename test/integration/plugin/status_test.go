@@ -79,7 +79,14 @@ func TestStatusAndAuditOfNATSFitOnAScreen(t *testing.T) {
 	f.Must(realnats.Publish(t.Context(), js, "ORDERS", 1, 300))
 
 	f.pokeNATS("one")
-	f.await("status demo-1", 0, "NatsCluster "+f.Namespace+"/demo Healthy", "LEADER ORDERS 5.", "MiB 3 demo-", "Backup none")
+	f.await(
+		"status demo-1",
+		0,
+		"NatsCluster "+f.Namespace+"/demo Healthy",
+		"LEADER ORDERS 5.",
+		"MiB 3 demo-",
+		"Backup none",
+	)
 	audit := f.expect("audit --operator-namespace "+f.Namespace, cli.ExitNo, "Create a HoldfastBackupSchedule", "--all")
 	f.Expect(audit.lines()).To(gomega.BeNumerically("<=", screenLines))
 	all := f.expect("audit --all --operator-namespace "+f.Namespace, cli.ExitNo)

@@ -74,7 +74,7 @@ func TestUnfamiliarStatisticsTextIsUnknown(t *testing.T) {
 		"a short row":           {old: row, replacement: "  k2v_item  1  1  0  0\n", why: "each column"},
 		"a long row":            {old: row, replacement: "  k2v_item  1  1  0  0  0  0\n", why: "each column"},
 		"a blank row":           {old: row, replacement: "  \n", why: "each column"},
-		"an uncounted table":    {old: row, replacement: "  k2v_item  NC  NC  0  0  0\n", why: "each column"},
+		"an uncounted table":    {old: row, replacement: "  k2v_item  NC  0  0  0  0\n", why: "each column"},
 		"a negative count":      {old: row, replacement: "  k2v_item  0  0  0  0  -1\n", why: "each column"},
 		"a repeated table":      {old: row, replacement: row + "  k2v_item  0  0  0  0  0\n", why: "twice"},
 		"no object table":       {old: "  object ", replacement: "  other ", why: `"object" is missing`},

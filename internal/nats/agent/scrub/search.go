@@ -162,6 +162,11 @@ func (s *scan) search(ctx context.Context, o Outline) (found *search, whyNot str
 	return found, ""
 }
 
+// isSettledBy reports whether the index shows every deletion up to the moment at which the replica had caught up.
+func (s *search) isSettledBy(latest index) bool {
+	return s.caughtUp != nil && latest.isExact() && latest.reflects(*s.caughtUp)
+}
+
 // confirm reports the messages once the server's count or a new index shows that they still exist. It returns false if
 // that needs another query.
 func (s *scan) confirm(ctx context.Context, found *search, isLate bool) (hasEnded bool) {
@@ -181,7 +186,7 @@ func (s *scan) confirm(ctx context.Context, found *search, isLate bool) (hasEnde
 		found.caughtUp = &now.State
 	}
 	unnoticed := found.apparent - min(found.apparent, lasting(found.before.State, now.State))
-	if found.caughtUp != nil && latest.isExact() && latest.reflects(*found.caughtUp) {
+	if found.isSettledBy(latest) {
 		unnoticed = 0
 	}
 	lost, isCertain := found.difference.Lost(unnoticed)
