@@ -161,6 +161,7 @@ func healthWithoutLayout(l fixture) {
 	want := adminapi.ClusterHealth{Status: adminapi.OutOfService, KnownNodes: 4, ConnectedNodes: 4}
 	if l.before(before21) {
 		want.Status = adminapi.Healthy
+		want.IsFrom20 = true
 		want.Partitions = 256
 	}
 
@@ -478,7 +479,7 @@ func (l fixture) firstLayout(name string, computed adminapi.Computation) {
 func healthy(l fixture) {
 	want := adminapi.ClusterHealth{
 		Status: adminapi.Healthy, KnownNodes: 4, ConnectedNodes: 4, StorageNodes: 3, StorageNodesUp: 3,
-		Partitions: 256, PartitionsQuorum: 256, PartitionsAllOK: 256,
+		Partitions: 256, PartitionsQuorum: 256, PartitionsAllOK: 256, IsFrom20: l.before(before21),
 	}
 	l.each("every node reports healthy", l.all(), func(i int) bool { return l.health(i) == want })
 }
