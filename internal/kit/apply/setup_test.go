@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	fieldOwner = "holdfast/test"
+	fieldOwner = "holdfast-test"
 	digest     = "test.holdfast.dev/digest"
 )
 

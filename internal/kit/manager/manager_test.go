@@ -48,7 +48,7 @@ var hosts atomic.Int32
 func options(namespace string) manager.Options {
 	host := fmt.Sprintf("127.%d.%d.%d", 1+hosts.Add(1), os.Getpid()>>8&255, os.Getpid()&255)
 	return manager.Options{
-		Scheme: env.NewScheme(), FieldOwner: "holdfast/test",
+		Scheme: env.NewScheme(), FieldOwner: "holdfast-test",
 		Cached: map[client.Object]cache.ByObject{
 			&corev1.ConfigMap{}: {Label: labels.SelectorFromSet(labels.Set{"app": "mine"})},
 		},
@@ -300,7 +300,7 @@ func TestReadsSeeWhatWasWritten(t *testing.T) {
 				if err := c.Get(t.Context(), client.ObjectKeyFromObject(one), one); err != nil {
 					t.Fatalf("object %d: %v", i, err)
 				}
-				if by := one.ManagedFields[0].Manager; by != "holdfast/test" {
+				if by := one.ManagedFields[0].Manager; by != "holdfast-test" {
 					t.Fatalf("written as %s", by)
 				}
 			}
@@ -402,7 +402,7 @@ func TestOtherKindsAreNeverCached(t *testing.T) {
 			if strings.HasSuffix(request.URL.Path, "/secrets") && request.Method == http.MethodGet {
 				asked.Store(true)
 			}
-			if agent := request.UserAgent(); agent != "holdfast/test" {
+			if agent := request.UserAgent(); agent != "holdfast-test" {
 				t.Errorf("%s has user agent %s", request.URL, agent)
 			}
 			return next.RoundTrip(request)

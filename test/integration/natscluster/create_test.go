@@ -62,6 +62,7 @@ func TestCreate(t *testing.T) {
 		entries = append(entries, v1beta1.ServerStatus{
 			Name: fmt.Sprintf("demo-%d", i), Version: version, Ready: new(true), ConfigRevision: cluster.Status.Config.Revision,
 			VolumeUID: volume, Disk: v1beta1.DiskStatus{VolumeUID: volume},
+			Storage: v1beta1.StorageUsage{LimitBytes: 19 << 30},
 		})
 	}
 
