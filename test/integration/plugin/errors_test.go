@@ -35,7 +35,7 @@ func TestErrorsAreOneLine(t *testing.T) {
 		"status -o wide":                      "use json or yaml",
 		"status --server https://127.0.0.1:1": "cannot reach the Kubernetes API server",
 		"check-node absent":                   `nodes "absent" not found`,
-		"drain":                               "usage: kubectl holdfast drain GARAGENODE",
+		"drain":                               "usage: kubectl holdfast drain [CLUSTER/]MEMBER",
 		"staus":                               "Did you mean this? status",
 	})
 
