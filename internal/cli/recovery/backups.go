@@ -279,6 +279,11 @@ func (r *Recovery) restore(ctx context.Context, f folder) error {
 	if err := r.Follow(ctx, restore); err != nil {
 		return err
 	}
+	for _, item := range restore.Status.Items {
+		if item.Problem != "" { // such as access that only an administrator can grant again
+			r.problems = append(r.problems, item.Source+"/"+item.Name+": "+item.Problem)
+		}
+	}
 	if len(f.found.Missing) > 0 {
 		return errors.New(task.Problems(f.found.Missing))
 	}

@@ -46,7 +46,7 @@ type Recovery struct {
 	folders []folder
 	// identities are the Secrets that must be in use in the end, and secrets those among them to create.
 	identities, secrets []corev1.Secret
-	// problems has what the resources lack after the restore.
+	// problems has what the resources and the restored items lack after the restore.
 	problems []string
 }
 
@@ -80,7 +80,7 @@ func (r *Recovery) Run(ctx context.Context) error {
 		}
 	}
 	if len(r.problems) > 0 {
-		return refuse("the data is restored, but the recovery is not complete. The status command shows what to do next")
+		return refuse("the data is restored, but the recovery is not complete. See the lines that start with Missing")
 	}
 
 	r.Printer.Field(view.Green, "Done", "The recovery is complete. The status command shows what remains.")

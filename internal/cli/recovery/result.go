@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -27,16 +28,17 @@ func (r *Recovery) applyStreams(ctx context.Context) error {
 // one broken resource does not keep all applications down.
 func (r *Recovery) checkResult(ctx context.Context) error {
 	deadline := time.Now().Add(reclaimTimeout)
+	var unready []string
 	err := utilwait.PollUntilContextCancel(ctx, pollInterval, true, func(ctx context.Context) (_ bool, err error) {
-		r.problems, err = r.findUnready(ctx)
-		return len(r.problems) == 0 || time.Now().After(deadline), err
+		unready, err = r.findUnready(ctx)
+		return len(unready) == 0 || time.Now().After(deadline), err
 	})
 	if err != nil {
 		return err
 	}
 
 	differences, err := identities.Compare(ctx, r.Session, r.identities)
-	r.problems = append(r.problems, differences...)
+	r.problems = slices.Concat(r.problems, unready, differences)
 	for _, problem := range r.problems {
 		r.Printer.Field(view.Red, "Missing", problem)
 	}
