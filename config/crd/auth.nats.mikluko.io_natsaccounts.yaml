@@ -981,7 +981,8 @@ spec:
                 minItems: 1
                 type: string
               imports:
-                description: imports lists the imports in the JWT.
+                description: imports lists the imports in the JWT, which sorts them
+                  by subject.
                 items:
                   description: ImportStatus describes a resolved import.
                   properties:

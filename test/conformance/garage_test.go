@@ -203,12 +203,13 @@ func TestNodeLocalPoolDesign(t *testing.T) {
 				tests: garageResources.shows("TestHandleReportsItsConnection", "garage-storage-0"),
 			},
 			{
-				name:  "a Secret has no endpoint that was inferred from the Admin API",
-				tests: garageResources.shows("TestHandleInfersNoEndpointAndLeavesTheData", `gomega.HaveKey("endpoint")`),
+				name:    "a Secret has no endpoint that was inferred from the Admin API",
+				tests:   garageResources.shows("TestHandleInfersTheEndpointAndLeavesTheData", `"endpoint", f.server.S3`),
+				differs: "gets an S3 endpoint on the host of `adminApiEndpoint`",
 			},
 			{
 				name:  "deleting the handle leaves the cluster and its data",
-				tests: garageResources.shows("TestHandleInfersNoEndpointAndLeavesTheData", "f.deleteAndWait(clusterKind"),
+				tests: garageResources.shows("TestHandleInfersTheEndpointAndLeavesTheData", "f.deleteAndWait(clusterKind"),
 			},
 		}},
 	})

@@ -54,7 +54,7 @@ func TestGrantReportsItsUse(t *testing.T) {
 	f.AwaitStatus(grantKind, "keys", "conditions: [{type: InUse, status: 'False'}], inUseBy: []")
 }
 
-func TestHandleInfersNoEndpointAndLeavesTheData(t *testing.T) {
+func TestHandleInfersTheEndpointAndLeavesTheData(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	f := startHandle(t, 0)
@@ -63,7 +63,7 @@ func TestHandleInfersNoEndpointAndLeavesTheData(t *testing.T) {
 	f.ready(bucketKind, "photos", "")
 	f.ready(keyKind, "app", readWrite)
 	f.AwaitStatus(bucketKind, "photos", "phase: Ready, bucketId: '"+f.observed("photos").ID+"'")
-	f.Expect(f.secret("app")).NotTo(gomega.HaveKey("endpoint"))
+	f.Expect(f.secret("app")).To(gomega.HaveKeyWithValue("endpoint", f.server.S3))
 	app := f.s3("app", "photos")
 	f.Must(app.write())
 

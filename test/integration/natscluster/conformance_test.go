@@ -207,8 +207,8 @@ func expectAccountWiring(s site) {
 
 	s.AwaitStatus("NatsAccount", "core",
 		env.Conditions("Ready=True/Distributed", "ReferencesResolved=True/AllImportsResolved"),
-		"imports: [{export: monitoring/results, subject: results.>, localSubject: upstream.>, type: Stream}, "+
-			"{export: monitoring/execute, subject: echo, type: Service, activation: Signed}]",
+		"imports: [{export: monitoring/execute, subject: echo, localSubject: echo, type: Service, activation: Signed}, "+
+			"{export: monitoring/results, subject: results.>, localSubject: upstream.>, type: Stream}]",
 		"distribution: {servers: 3, current: 3}")
 	s.expectEcho(s.endpointOf("core"), s.endpointOf("monitoring"), 10)
 
@@ -283,7 +283,7 @@ func expectLeafNode(s site) {
 	s.addUser("edge", s.Namespace, "telemetry", "connectionTypes: [LEAFNODE]",
 		"permissions: {publish: {allow: [telemetry.>]}, subscribe: {allow: [telemetry.>, _INBOX.>]}}")
 	s.AwaitStatus("NatsAccount", "telemetry", env.Conditions("Ready=True/Distributed"))
-	s.Create("NatsConnection", "hub", "servers: ['nats://"+s.serviceHost("demo-headless")+":7422']",
+	s.Create("NatsConnection", "hub", "servers: ['nats://"+s.kubelet.Addr("demo-0-0")+":7422']",
 		"credentials: {secretKeyRef: {name: edge-creds}}")
 	s.Create("NatsCluster", "edge", "version: "+version, "replicas: 1, leafRemotes: [{connectionRef: {name: hub}}]",
 		"jetstream: {domain: edge, volumeClaimTemplate: {spec: {resources: {requests: {storage: 20Gi}}}}}")

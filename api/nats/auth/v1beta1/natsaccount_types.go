@@ -358,7 +358,7 @@ type NatsAccountStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=786432
 	JWT string `json:"jwt,omitempty"`
-	// imports lists the imports in the JWT.
+	// imports lists the imports in the JWT, which sorts them by subject.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
