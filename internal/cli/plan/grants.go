@@ -2,54 +2,80 @@ package plan
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	backupv1alpha1 "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/sources"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/grants"
 )
 
-// checkGrants blocks an object whose references to other namespaces no grant allows. The previews of the NatsCluster
-// and the JetStream kinds check their own.
+// checkGrants blocks an object whose references to other namespaces no grant allows. The previews of the NatsCluster,
+// streams and consumers check their own.
 func (p Planner) checkGrants(ctx context.Context, object *Object, accepted client.Object) {
 	reader := overlay{Client: p.Session.Client, commit: p.commit, self: accepted}
-	var refusal string
+	var refusals []string
 	denied, err := managed.Denied(ctx, reader, managed.DeclaredReferences(accepted))
 	if len(denied) > 0 {
-		refusal = managed.DescribeDenied(denied)
+		refusals = append(refusals, managed.DescribeDenied(denied))
 		object.Grants = managed.GrantManifests(denied)
 	}
-	if target, isAuth := authTarget(accepted); isAuth {
-		err = refs.Authorize(ctx, reader, accepted, target)
+
+	results := append(sources.CheckGrants(ctx, reader, accepted), err, authorizeMover(ctx, reader, object.Kind, accepted))
+	for _, target := range refs.Targets(accepted) {
+		results = append(results, refs.Authorize(ctx, reader, accepted, target))
+	}
+	for _, err := range results {
+		if refusal := describeDenial(err); refusal != "" {
+			refusals = append(refusals, refusal)
+		} else if err != nil {
+			p.Warn(fmt.Sprintf("the grants of %s %s are not checked: %v", object.Kind, object.Name, err))
+		}
 	}
 
-	switch {
-	case refs.IsDenied(err):
-		refusal = err.Error()
-	case err != nil:
-		p.Warn(fmt.Sprintf("the grants of %s %s are not checked: %v", object.Kind, object.Name, err))
-	}
-	if refusal != "" {
+	for _, refusal := range lists.Unique(refusals) {
 		object.Steps = slices.DeleteFunc(object.Steps, func(step preview.Step) bool { return step.Action == preview.Create })
 		object.Steps.Note(preview.Blocked, refusal)
 	}
 }
 
-// authTarget returns the object without which a NATS operator, account or user cannot be signed.
-func authTarget(object client.Object) (target refs.ID, isAuth bool) {
-	switch object := object.(type) {
-	case *natsauth.NatsOperator:
-		return refs.SystemAccountOf(object), true
-	case *natsauth.NatsAccount:
-		return refs.Target(object, natsauth.KindNatsOperator, object.Spec.OperatorRef), true
-	case *natsauth.NatsSystemAccount:
-		return refs.Target(object, natsauth.KindNatsOperator, object.Spec.OperatorRef), true
-	case *natsauth.NatsUser:
-		return refs.AccountTarget(object, object.Spec.AccountRef), true
+// describeDenial returns the missing grant that err stands for, or "".
+func describeDenial(err error) string {
+	if denied, isDenied := errors.AsType[*grants.DeniedError](err); isDenied {
+		return denied.Error()
 	}
-	return refs.ID{}, false
+	if refs.IsDenied(err) || resource.ReasonOf(err) == backupv1alpha1.ReasonReferenceNotPermitted {
+		return wait.Describe(resource.WaitOf(err))
+	}
+	return ""
+}
+
+// authorizeMover checks the NatsConnection of a balancer or an evacuation. It returns nil for other kinds.
+func authorizeMover(ctx context.Context, reader client.Reader, kind string, object client.Object) error {
+	var ref natsv1beta1.ObjectReference
+	switch object := object.(type) {
+	case *natsjetstream.NatsBalancer:
+		ref = object.Spec.ConnectionRef
+	case *natsjetstream.NatsSystemBalancer:
+		ref = object.Spec.ConnectionRef
+	case *natsjetstream.NatsClusterEvacuation:
+		ref = object.Spec.ConnectionRef
+	default:
+		return nil
+	}
+
+	from := grants.Referrer{Group: natsjetstream.GroupVersion.Group, Kind: kind, Namespace: object.GetNamespace()}
+	return grants.Check(ctx, reader, kube.Scheme, from, ref, &natsv1beta1.NatsConnection{})
 }

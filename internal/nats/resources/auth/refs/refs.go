@@ -136,37 +136,47 @@ func NeedingGrantIn(namespace string) client.MatchingFields {
 
 // IndexValues returns the entries of an object in Index.
 func IndexValues(object client.Object) (values []string) {
-	add := func(id ID) {
+	switch o := object.(type) {
+	case *v1beta1.NatsAccount, *v1beta1.NatsSystemAccount:
+		// An account depends on its own namespace's grants too, because it revokes the users that they do not admit.
+		values = []string{WithKey(View(o).Status.PublicKey)[Index], NeedingGrantIn(o.GetNamespace())[Index]}
+	case *v1beta1.NatsUser:
+		values = []string{WithKey(o.Status.PublicKey)[Index]}
+	}
+
+	for _, id := range Targets(object) {
 		values = append(values, To(id)[Index])
 		if id.Namespace != object.GetNamespace() {
 			values = append(values, NeedingGrantIn(id.Namespace)[Index])
 		}
 	}
+	return values
+}
 
+// Targets returns the objects that an auth or trust object references, and nil for other kinds.
+func Targets(object client.Object) []ID {
 	switch o := object.(type) {
 	case *v1beta1.NatsOperator:
-		add(SystemAccountOf(o))
+		return []ID{SystemAccountOf(o)}
 	case *v1beta1.NatsAccount, *v1beta1.NatsSystemAccount:
-		// An account depends on its own namespace's grants too, because it revokes the users that they do not admit.
 		account := View(o)
-		values = []string{WithKey(account.Status.PublicKey)[Index], NeedingGrantIn(o.GetNamespace())[Index]}
-		add(account.Operator())
+		targets := []ID{account.Operator()}
 		for _, name := range account.Spec.AuthCallout.AllowedAccounts {
-			add(Target(o, v1beta1.KindNatsAccount, natsv1beta1.ObjectReference{Name: string(name)}))
+			targets = append(targets, Target(o, v1beta1.KindNatsAccount, natsv1beta1.ObjectReference{Name: string(name)}))
 		}
 
 		for _, imported := range account.Spec.Imports {
 			if imported.PublicKey == "" {
-				add(AccountTarget(o, imported.AccountRef))
+				targets = append(targets, AccountTarget(o, imported.AccountRef))
 			}
 		}
+		return targets
 	case *v1beta1.NatsUser:
-		values = []string{WithKey(o.Status.PublicKey)[Index]}
-		add(AccountTarget(o, o.Spec.AccountRef))
+		return []ID{AccountTarget(o, o.Spec.AccountRef)}
 	case *natsv1beta1.NatsOperatorTrust:
-		add(Target(o, v1beta1.KindNatsOperator, o.Spec.OperatorRef))
+		return []ID{Target(o, v1beta1.KindNatsOperator, o.Spec.OperatorRef)}
 	case *natsv1beta1.NatsAccountTrust:
-		add(Target(o, v1beta1.KindNatsAccount, o.Spec.AccountRef))
+		return []ID{Target(o, v1beta1.KindNatsAccount, o.Spec.AccountRef)}
 	}
-	return values
+	return nil
 }

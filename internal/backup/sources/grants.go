@@ -1,0 +1,57 @@
+package sources
+
+import (
+	"context"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+// CheckGrants returns the result of authorizing each reference in the spec of a schedule, a restore or a copy. It
+// returns nil for other kinds, and for an operation that has ended. It is for previews.
+func CheckGrants(ctx context.Context, reader client.Reader, object client.Object) (results []error) {
+	a := Access{Session: &resource.Session{Env: resource.Env{Live: reader}}, Owner: object}
+	switch object := object.(type) {
+	case *v1alpha1.HoldfastBackupSchedule:
+		a.Kind = v1alpha1.KindBackup
+		for _, source := range object.Spec.Sources.NATS {
+			results = append(results, a.authorizeConnection(ctx, a.locate(source.ConnectionRef)))
+		}
+		for _, source := range object.Spec.Sources.Garage {
+			results = append(results, a.authorizeKey(ctx, a.locate(source.ClusterRef)))
+		}
+	case *v1alpha1.HoldfastRestore:
+		if !object.Status.Phase.IsFinal() {
+			a.Kind = v1alpha1.KindRestore
+			return a.authorizeTargets(ctx, object.Spec)
+		}
+	case *v1alpha1.HoldfastCopy:
+		if !object.Status.Phase.IsFinal() {
+			return []error{a.authorizeCopy(ctx, object.Spec.BucketName)}
+		}
+	}
+	return results
+}
+
+func (a Access) authorizeTargets(ctx context.Context, spec v1alpha1.HoldfastRestoreSpec) (results []error) {
+	for _, target := range spec.NATS {
+		results = append(results, a.authorizeConnection(ctx, a.locate(target.ConnectionRef)))
+	}
+	for _, target := range spec.Garage {
+		results = append(results, a.authorizeKey(ctx, a.locate(target.ClusterRef)))
+	}
+	return results
+}
+
+// authorizeCopy accepts a GarageBucket that does not exist, whose cluster is unknown.
+func (a Access) authorizeCopy(ctx context.Context, bucketName string) error {
+	bucket := &garagev1beta1.GarageBucket{}
+	if err := a.Live.Get(ctx, a.locate(v1alpha1.ObjectReference{Name: bucketName}), bucket); err != nil {
+		return client.IgnoreNotFound(err)
+	}
+	return a.authorizeKey(ctx, managed.Locate(bucket, bucket.Spec.ClusterRef))
+}
