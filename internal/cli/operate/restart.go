@@ -88,7 +88,7 @@ func restartLoss(ctx context.Context, s *kube.Session, cluster *status.Cluster, 
 	if snap.Servers.Why() != "" {
 		return unknown
 	}
-	return disruption.TotalLoss(snap, disruption.Gated, names...)
+	return disruption.TotalLoss(snap, disruption.Gated, names...).WithoutEmpty()
 }
 
 func restartDanger(cluster *status.Cluster, names []string) string {

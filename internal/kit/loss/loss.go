@@ -76,6 +76,11 @@ func (l Loss) Without(other Loss) Loss {
 	return slices.DeleteFunc(slices.Clone(l), func(item Item) bool { return known[object{item.Kind, item.Name}] })
 }
 
+// WithoutEmpty returns the items that have something to lose, or may have. Use it for what the user is asked to accept.
+func (l Loss) WithoutEmpty() Loss {
+	return lists.Filter(l, func(item Item) bool { return item.Count == nil || *item.Count > 0 })
+}
+
 // Phrases describes every item.
 func (l Loss) Phrases() []string {
 	return lists.Map(l, Item.String)

@@ -83,7 +83,7 @@ func (s *Steps) Note(action Action, reason string) {
 // Discard records what the operator would discard without further confirmation, if anything. cause is a clause such as
 // "spec.maxMsgs is lowered". A loss on which the operator would block is a Blocked step instead.
 func (s *Steps) Discard(cause string, lost loss.Loss) {
-	if len(lost) > 0 {
+	if lost := lost.WithoutEmpty(); len(lost) > 0 {
 		*s = append(*s, Step{Action: Discard, Reason: cause, Loss: lost})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
@@ -35,10 +36,21 @@ func Loss(cluster *v1beta1.NatsCluster, server observe.Server, verdict settled.V
 		lost = append(lost, process.Unreplicated...)
 		incomplete = !answers || process.Health.Unlisted != "" || slices.Contains(verdict.Down, server.Name)
 	}
+	if cluster.Spec.Replicas == 1 {
+		lost = lists.Map(lost, wholeIfEmpty)
+	}
 	if incomplete {
 		lost = append(lost, loss.Unknown("server", server.Name, "stream"))
 	}
 	return lost
+}
+
+// wholeIfEmpty names an empty stream itself. A single server has no meta group that would create the stream again.
+func wholeIfEmpty(stream loss.Item) loss.Item {
+	if stream.Count != nil && *stream.Count == 0 {
+		return loss.Whole(stream.Kind, stream.Name)
+	}
+	return stream
 }
 
 // TotalLoss returns the Loss of the named servers, or of all servers.

@@ -64,3 +64,18 @@ func TestLossNamesWhatOnlyThePodStores(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyMemoryStreamIsLostOnlyWithASingleServer(t *testing.T) {
+	verdict := settled.Verdict{Servers: map[string]settled.ServerFacts{
+		"q-0": {InMemory: loss.Loss{loss.Exactly("memory stream", "A/M", 0, "message")}},
+	}}
+	for replicas, want := range map[int32]string{1: "memory stream A/M", 3: ""} {
+		cluster := &v1beta1.NatsCluster{Spec: v1beta1.NatsClusterSpec{Replicas: replicas, JetStream: &v1beta1.JetStream{}}}
+
+		got := Loss(cluster, observe.Server{Name: "q-0", Pod: &corev1.Pod{}}, verdict, Gated).WithoutEmpty().String()
+
+		if got != want {
+			t.Errorf("%d servers: got %q, want %q", replicas, got, want)
+		}
+	}
+}

@@ -193,7 +193,7 @@ func Groups(ctx context.Context, nats *observe.Observer) ([]redundancy.Group, er
 	groups := view.raftGroups(observed.Placement())
 	for _, name := range view.all.Servers {
 		// raftGroups reports a silent server as unknown.
-		lost := disruption.TotalLoss(snap, disruption.Ungated, name)
+		lost := disruption.TotalLoss(snap, disruption.Ungated, name).WithoutEmpty()
 		if len(lost) > 0 && !slices.Contains(snap.Settled.Silent, name) {
 			volatile := view.group(settled.PlacedGroup{Servers: []string{name}})
 			volatile.Loss = lost
