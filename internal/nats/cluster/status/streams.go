@@ -80,7 +80,7 @@ func summarizeStream(id settled.Group, group replicas.Group, problem settled.Uns
 		Account:  msgfmt.Truncate(id.Account, maxStreamName),
 		Name:     msgfmt.Truncate(id.Stream, maxStreamName),
 		Replicas: max(int32(group.Size), 0),
-		Leader:   msgfmt.Truncate(group.Leader, maxLeaderName),
+		Leader:   msgfmt.Truncate(cmp.Or(group.Leader, group.SilentLeader), maxLeaderName),
 	}
 	for _, replica := range group.Replicas {
 		summary.Bytes = max(summary.Bytes, int64(min(replica.Bytes, maxBytes)))

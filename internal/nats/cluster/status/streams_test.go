@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
@@ -64,5 +65,28 @@ func TestStreamsOfASteadySizeCauseNoWrite(t *testing.T) {
 	grown.Cluster.Status = first
 	if got := Build(grown, now).JetStream.Streams[0].Bytes; got != 2*megabytes<<20 {
 		t.Errorf("size after growth = %d, want %d MiB", got, 2*megabytes)
+	}
+}
+
+func TestStreamKeepsALeaderThatOnlyItsFollowersReport(t *testing.T) {
+	following := func(name, leader string) settled.Server {
+		return settled.Server{Name: name, Answer: fact.Known(settled.Answer{JetStreamUp: true, Reports: []settled.Report{
+			{Raft: true, Leader: leader},
+			{Group: streamID(0), Replicas: 3, Raft: true, Leader: leader},
+		}})}
+	}
+	for name, tc := range map[string]struct{ first, second, want string }{
+		"both follow the silent server": {first: "demo-1", second: "demo-1", want: "demo-1"},
+		"an election has begun":         {first: "demo-1"},
+		"no server leads":               {},
+	} {
+		r := healthy()
+		r.Settled = settled.Judge(settled.Observation{JetStream: true, Servers: []settled.Server{
+			following("demo-0", tc.first), {Name: "demo-1"}, following("demo-2", tc.second),
+		}})
+
+		if streams, _ := summarizeStreams(r); streams[0].Leader != tc.want {
+			t.Errorf("%s: leader = %q, want %q", name, streams[0].Leader, tc.want)
+		}
 	}
 }

@@ -87,9 +87,8 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 	if len(r.Expansion.InProgress)+len(r.Reload.Pending()) == 0 { // otherwise the limit may be about to rise
 		waits = append(waits, of(opHealth, storage.CheckRoom(r.snapshot().Known(), r.Settled))...)
 	}
-	waits = append(waits, of(opHealth, refusals(r)...)...)
 	waits = append(waits, of(opHealth, checkConsumersLoaded(r), checkElectable(r))...)
-	waits = withCauses(waits, slices.Concat(r.DeadNodes, awaitedPVCs(r)))
+	waits = withCauses(waits, slices.Concat(r.DeadNodes, awaitedPVCs(r), refusals(r)))
 	waits = withRecovery(r, waits)
 	previous := shareClock(r.Cluster.Status.Waits, waits)
 	return wait.Publish(r.Cluster, previous, now, waits, r.skipped)
@@ -102,7 +101,7 @@ func refusals(r Report) (waits []wait.Wait) {
 			waits = append(waits, scheduling.CheckAdmitted(r.Cluster.Namespace, server.Name, server.Cause))
 		}
 	}
-	return waits
+	return wait.Closed(waits...)
 }
 
 // skipped reports whether the operation keeps its previous waits, because the reconcile was interrupted before its

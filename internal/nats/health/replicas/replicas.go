@@ -181,6 +181,8 @@ func (r Replica) hasLeft(leader Replica) bool {
 type Group struct {
 	// Title names it for people, and RaftGroup on disk. Leader is empty unless exactly one server leads.
 	Title, RaftGroup, Leader string
+	// SilentLeader is the server that did not answer, but that every other replica follows. It is only for reports.
+	SilentLeader string
 	// Size is the configured number of replicas, and Replicas has those of the responding servers.
 	Size     int
 	Replicas []Replica

@@ -161,6 +161,8 @@ func (v *Verdict) compareGroup(g merged, tolerance replicas.Tolerance) replicas.
 		group.Leader = g.holders[0].name
 	} else if g.hasOneLeader() {
 		group.Leader = g.leader
+	} else {
+		group.SilentLeader = v.silentLeaderOf(g)
 	}
 
 	for i, h := range g.holders {
@@ -186,6 +188,15 @@ func (v *Verdict) compareGroup(g merged, tolerance replicas.Tolerance) replicas.
 		addEphemeral(group, g.holders)
 	}
 	return group
+}
+
+// silentLeaderOf returns the leader that all responding replicas name, if that server did not answer, or else "".
+func (v *Verdict) silentLeaderOf(g merged) string {
+	disagrees := func(h holder) bool { return h.Leader != g.Leader }
+	if !slices.Contains(v.Silent, g.Leader) || slices.ContainsFunc(g.holders, disagrees) {
+		return ""
+	}
+	return g.Leader
 }
 
 // addEphemeral adds the leaders and positions of a stream's ephemeral consumers, which a repair must respect.

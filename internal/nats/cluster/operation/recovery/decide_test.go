@@ -355,7 +355,7 @@ func TestReplicaIsRepairedOnlyIfThatNeedsNoChoice(t *testing.T) {
 func TestMissingNodeIsReportedWithOneCommand(t *testing.T) {
 	plan := Decide(given(gone(1), disabled), metav1.NewTime(start))
 	const want = "Node node, which has the volume of q-1, no longer exists. If the Node is powered off for good, " +
-		"replace q-1, which keeps its PersistentVolume: kubectl holdfast replace q/q-1 -n apps --lost"
+		"replace q-1, which then starts with an empty volume: kubectl holdfast replace q/q-1 -n apps --lost"
 	got := wait.Describe(plan.Waits...)
 	if got != want {
 		t.Errorf("got %q, want %q", got, want)

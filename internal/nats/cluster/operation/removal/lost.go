@@ -25,7 +25,7 @@ func LostRequest(cluster *v1beta1.NatsCluster, server observe.Server) map[string
 
 // LostRemedy returns the plugin's command for a LostRequest. condition is a clause that says when to run it.
 func LostRemedy(cluster *v1beta1.NatsCluster, server observe.Server, condition string) wait.Remedy {
-	text := condition + ", replace " + server.Name + ", which keeps its PersistentVolume"
+	text := condition + ", replace " + server.Name + ", which then starts with an empty volume"
 	replace := consent.Consent{On: cluster, Key: v1beta1.AnnotationReplaceServer, Token: server.Name}
 	return replace.Remedy(text, Acknowledgement(cluster, server)).
 		ByPlugin("replace", cluster.Name+"/"+server.Name, "-n", cluster.Namespace, "--lost")

@@ -167,8 +167,7 @@ func Pressure(servers observe.Servers, verdict settled.Verdict, previous *metav1
 	switch {
 	case len(verdict.WriteFailed) > 0:
 		return condition(metav1.ConditionTrue, v1beta1.ReasonWriteFailed, verdict.Message+
-			". If the volume is full, free space or expand it. See status.waits before a restart, which without a PVC "+
-			"loses the server's data.")
+			". If the volume is full, free space or expand it. Without a PVC, a restart loses the server's data.")
 	case refusal.Blocks():
 		return condition(metav1.ConditionTrue, v1beta1.ReasonFull, wait.Describe(refusal))
 	case len(full) > 0:

@@ -11,55 +11,66 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
-// gateRoom waits for the user to make room on a server that has reached a JetStream limit. It blocks no operation.
-var gateRoom = wait.Gate{Name: "StorageBelowLimit", Reason: v1beta1.ReasonFull}
+var (
+	// gateRoom waits for the user to make room on a server that has reached its maxFileStore. It blocks no operation.
+	gateRoom = wait.Gate{Name: "StorageBelowLimit", Reason: v1beta1.ReasonFull}
+	// GateMemory waits for the user to make room on a server that has reached its maxMemoryStore. It blocks no operation.
+	GateMemory = wait.Gate{Name: "MemoryBelowLimit", Reason: v1beta1.ReasonFull}
+)
 
 // isFull reports whether the server refuses writes to the store. It applies the same test before each message.
 func (s store) isFull() bool { return s.Limit > 0 && s.Used > s.Limit }
 
 // CheckRoom is closed while a server refuses writes because of its own limits. Those of streams and accounts do not
-// count.
+// count. A full file store comes first.
 func CheckRoom(servers observe.Servers, verdict settled.Verdict) wait.Wait {
-	var names, causes []string
-	var first store
+	var files, memory fullStores
 	for _, server := range servers {
-		memory, file := storesOf(server, verdict)
-		full := file
-		if !file.isFull() {
-			full = memory
-		}
-		if !full.isFull() {
-			continue
-		}
-
-		if len(names) == 0 {
-			first = full
-		}
-		names = append(names, server.Name)
-		causes = append(causes, fmt.Sprintf("%s has reached its %s of %s", server.Name, full.field, format(full.Limit)))
+		memoryStore, fileStore := storesOf(server, verdict)
+		files.add(server.Name, fileStore)
+		memory.add(server.Name, memoryStore)
 	}
 
-	return gateRoom.If(len(names) > 0, msgfmt.Reasons(causes)).On(names...).With(
-		wait.EditSpec(fmt.Sprintf("Raise the %s in the spec, and spec.jetstream.limits.%s if it is set",
-			first.sizeName, first.field)),
-		wait.Do("Or lower the maxBytes or maxAge of the largest streams, which deletes their oldest messages"))
+	if len(files.servers) > 0 {
+		return files.check(gateRoom, "largest streams")
+	}
+	return memory.check(GateMemory, "memory streams")
 }
 
-// Usage returns the usage of a server. It keeps the previous one while the server reports none, and ignores changes of
-// less than a percent, so that ordinary traffic causes no status write.
+// fullStores has the stores of one type that refuse writes.
+type fullStores struct {
+	servers, causes []string
+	// example is any of them.
+	example store
+}
+
+func (f *fullStores) add(server string, s store) {
+	if s.isFull() {
+		f.servers = append(f.servers, server)
+		f.causes = append(f.causes, fmt.Sprintf("%s has reached its %s of %s", server, s.field, format(s.Limit)))
+		f.example = s
+	}
+}
+
+// check closes the gate if there are any. streams describes those that take the room.
+func (f *fullStores) check(gate wait.Gate, streams string) wait.Wait {
+	return gate.If(len(f.servers) > 0, msgfmt.Reasons(f.causes)).On(f.servers...).With(
+		wait.EditSpec(fmt.Sprintf("Raise the %s in the spec, and spec.jetstream.limits.%s if it is set",
+			f.example.sizeName, f.example.field)),
+		wait.Do("Or lower the maxBytes or maxAge of the "+streams+", which deletes their oldest messages"))
+}
+
+// Usage returns the usage of a server. It keeps the previous percentage while the server reports none, and ignores
+// changes of less than a percent, so that ordinary traffic causes no status write.
 func Usage(server observe.Server, verdict settled.Verdict, previous v1beta1.StorageUsage) v1beta1.StorageUsage {
 	memory, file := storesOf(server, verdict)
-	process, answers := verdict.Servers[server.Name]
-	if !answers {
-		return previous
-	}
-
+	process := verdict.Servers[server.Name]
 	usage := previous
 	usage.Full = nil
 	if file.isFull() || memory.isFull() || process.Health.RanOutOfSpace() {
 		usage.Full = new(true)
 	}
-	if file.Limit <= 0 { // JetStream is not up
+	if file.Limit <= 0 { // the server does not answer, or JetStream is not up
 		return usage
 	}
 

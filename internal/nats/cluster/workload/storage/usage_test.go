@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
@@ -44,5 +45,23 @@ func TestUsageFollowsOnlyWholePercents(t *testing.T) {
 		if diff := cmp.Diff(v1beta1.StorageUsage{LimitBytes: 200 << 20, UsedPercent: want}, got); diff != "" {
 			t.Errorf("%d MiB (-want +got):\n%s", usedMebibytes, diff)
 		}
+	}
+}
+
+func TestSilentServerIsNotKnownToBeFull(t *testing.T) {
+	servers, _ := reporting(settled.Store{}, settled.Store{})
+
+	got := Usage(servers[0], settled.Verdict{}, v1beta1.StorageUsage{UsedPercent: 100, Full: new(true)})
+
+	if diff := cmp.Diff(v1beta1.StorageUsage{UsedPercent: 100}, got); diff != "" {
+		t.Errorf("Usage (-want +got):\n%s", diff)
+	}
+}
+
+func TestFullMemoryStoreDoesNotPointAtFiles(t *testing.T) {
+	got := wait.Describe(CheckRoom(reporting(mebibytes(11, 0, 10), mebibytes(1, 0, 100))))
+
+	if !strings.Contains(got, "of the memory streams") || strings.Contains(got, "volume") {
+		t.Errorf("CheckRoom = %q, want remedies for memory streams only", got)
 	}
 }
