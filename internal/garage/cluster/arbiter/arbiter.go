@@ -58,7 +58,7 @@ func (s State) WhyCannotStart(operation Operation) string {
 	case (operation == Migration || operation == OutOfService) && busy != "":
 		return "the drain, recovery or restart of " + busy + " must finish first"
 	case operation == Migration && (s.Layout.Pending || s.Layout.Foreign):
-		return "a layout change must finish first (see status.layoutDiagnosis)"
+		return "a layout change must finish first"
 	}
 	return ""
 }

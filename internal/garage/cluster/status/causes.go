@@ -34,11 +34,9 @@ func (r Report) rootCause(next v1beta2.GarageClusterStatus) string {
 		}
 	}
 
-	if r.Cluster.IsEdge() {
-		return "See also conditions GatewayConnected and StorageTopologyReady."
-	}
-	if r.Cluster.IsFederated() {
-		return "See also conditions StorageTopologyReady and RemoteClustersHealthy."
+	if r.Cluster.IsEdge() || r.Cluster.IsFederated() { // other clusters have a part in the layout
+		causes := append(r.edgeConditions(), r.topology())
+		return lists.FirstOrZero(causes, func(c metav1.Condition) bool { return c.Status == metav1.ConditionFalse }).Message
 	}
 	factor := render.Factor(r.Cluster)
 	if !next.HasLayout() && ptr.Deref(next.Replicas, 0) < factor {

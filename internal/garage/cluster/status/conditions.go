@@ -104,7 +104,7 @@ func (r Report) topology() metav1.Condition {
 	case r.Layout == nil:
 		return r.topologyNotCompared()
 	case r.Drain != nil && r.Drain.Source != "":
-		return notReady(v1beta2.ReasonDrainingMember, r.Drain.summary()+". See condition StorageDrainReady.")
+		return notReady(v1beta2.ReasonDrainingMember, r.Drain.summary()+".")
 	case len(r.Workload.Surplus) > 0:
 		return notReady(v1beta2.ReasonDrainingMember, msgfmt.Names(r.Workload.Surplus)+" will be removed by the scale-down.")
 	case len(r.Workload.Add)+len(r.Workload.Later) > 0:

@@ -53,7 +53,8 @@ func (r Report) drainReady(reported v1beta2.StorageDrain) metav1.Condition {
 
 	message := joinSentences(r.Drain.progress(reported), msgfmt.Because("Waiting", r.message(drain.Operation)))
 	if r.sourceMayBeLost() {
-		message = joinSentences(message, "If "+r.Drain.Source+" is permanently lost, follow condition StorageRecoveryReady.")
+		message = joinSentences(message, wait.Do("If "+r.Drain.Source+" is permanently lost, replace it",
+			"kubectl", "holdfast", "replace", r.Drain.Source, "--lost", "-n", r.Cluster.Namespace).String())
 	} else if how := r.cancelHint(); how != "" && !wait.NeedsUser(wait.Of(r.waits, drain.Operation)) {
 		message = joinSentences(message, how)
 	}

@@ -43,8 +43,8 @@ func TestDrainConditions(t *testing.T) {
 	}
 
 	topology := map[string]string{
-		"in progress": "False DrainingMember: " + name(2) + " is draining. See condition",
-		"cancelling":  "False DrainingMember: " + name(2) + " is getting its role back. See condition",
+		"in progress": "False DrainingMember: " + name(2) + " is draining.",
+		"cancelling":  "False DrainingMember: " + name(2) + " is getting its role back.",
 	}
 	rolls := map[string]string{
 		"nothing":     "True Converged",
@@ -354,7 +354,8 @@ func TestLostSourceHint(t *testing.T) {
 			silent: true,
 			ago:    600,
 			want: ". If " + name(2) +
-				" is permanently lost, follow condition StorageRecoveryReady.",
+				" is permanently lost, replace it: kubectl holdfast replace " + name(2) + " --lost -n " +
+				healthyReport().Cluster.Namespace,
 		},
 	} {
 		r := healthyReport()

@@ -114,7 +114,7 @@ func (r Report) noRoleMessage(node observe.Node, next v1beta1.GarageNodeStatus) 
 	view, seen := r.view()
 	switch {
 	case r.Drain.IsDraining(node.Name()):
-		return "The node is draining and no longer has a layout role. See the GarageCluster's StorageDrainReady condition."
+		return "The node is draining and no longer has a layout role."
 	case seen && next.RoleVersion > observe.NoRoleVersion && next.RoleVersion <= toInt64(view.Layout.Version):
 		return "The node no longer has a layout role."
 	}

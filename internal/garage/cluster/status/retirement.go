@@ -45,7 +45,7 @@ func (r Report) withRetirement(ready metav1.Condition) metav1.Condition {
 			joinSentences(wait.Describe(r.awaitRetirement()), r.failure()))
 	case r.Cluster.IsRetiring() && r.failure() == "":
 		return condition(ready.Type, metav1.ConditionFalse, v1beta2.ReasonSiteRetiring,
-			"The site is leaving the federation. See condition StorageDrainReady.")
+			joinSentences("The site is leaving the federation.", r.message(retiresite.Operation)))
 	}
 	return ready
 }

@@ -22,8 +22,8 @@ func TestEdgeGatewaysAreNotAdvisedToAddNodes(t *testing.T) {
 	r := Report{Cluster: &v1beta2.GarageCluster{Spec: v1beta2.GarageClusterSpec{
 		Gateway: &v1beta2.GatewaySpec{}, ConnectTo: &v1beta2.ConnectToSpec{},
 	}}}
-	if got := r.rootCause(v1beta2.GarageClusterStatus{}); !strings.Contains(got, v1beta2.ConditionGatewayConnected) {
-		t.Errorf("r.rootCause() = %q, want it to contain %q", got, v1beta2.ConditionGatewayConnected)
+	if got := r.rootCause(v1beta2.GarageClusterStatus{}); got != r.topology().Message {
+		t.Errorf("r.rootCause() = %q, want %q", got, r.topology().Message)
 	}
 }
 

@@ -523,8 +523,7 @@ func TestConditions(t *testing.T) {
 				}
 			},
 			want: map[string]string{
-				first: "False NotInLayout: The node is draining and no longer has a layout role. " +
-					"See the GarageCluster's StorageDrainReady condition.",
+				first: "False NotInLayout: The node is draining and no longer has a layout role.",
 			},
 		},
 		"scale-up": {

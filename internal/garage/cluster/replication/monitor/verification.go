@@ -257,5 +257,5 @@ func (m *Memory) awaitVerification(cluster *v1beta2.GarageCluster, obstacle wait
 		}
 	}
 	return verify.GateRepairs.Closed(
-		msgfmt.Names(names) + " may have lost or forgotten blocks, and must be verified (see status.verification)")
+		msgfmt.Names(names) + " may have lost or forgotten blocks, and must be verified")
 }
