@@ -2,7 +2,6 @@ package status
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/nats-io/nkeys"
@@ -56,33 +55,4 @@ func nameAccounts(ctx context.Context, reader client.Reader, namespace string, t
 	for _, text := range texts {
 		*text = replacer.Replace(*text)
 	}
-}
-
-// texts returns the cluster's messages, without its commands.
-func (c *Cluster) texts() []*string {
-	texts := []*string{&c.Summary}
-	for i := range c.Members {
-		texts = append(texts, &c.Members[i].Problem)
-	}
-	for i := range c.Operations {
-		o := &c.Operations[i]
-		texts = slices.Concat(texts, []*string{&o.Step}, pointers(o.Causes), pointers(o.Progress))
-		for j := range o.Remedies {
-			texts = append(texts, &o.Remedies[j].Description, &o.Remedies[j].Loss)
-		}
-	}
-	for i := range c.Streams {
-		texts = append(texts, &c.Streams[i].Name, &c.Streams[i].Details)
-	}
-	for i := range c.damage {
-		texts = append(texts, &c.damage[i].Message)
-	}
-	return texts
-}
-
-func pointers(texts []string) (all []*string) {
-	for i := range texts {
-		all = append(all, &texts[i])
-	}
-	return all
 }

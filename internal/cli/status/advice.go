@@ -147,7 +147,7 @@ func (c *Cluster) advise() {
 	if !c.Idle() {
 		c.adviseWhileBusy()
 	} else if c.finding != "" {
-		c.suggest("Check that member's disk, and then verify again", "holdfast", "verify", c.Ref())
+		c.suggest("Check the disks of the affected members, and then verify again", "holdfast", "verify", c.Ref())
 	}
 }
 

@@ -14,9 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/api/common"
-	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/cli/backups"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
@@ -41,26 +39,6 @@ type Schedule struct {
 	outdated bool
 	// quiet is true if the cluster that was asked for already shows all that matters.
 	quiet bool
-}
-
-// A Backup is the last verified backup of a cluster's data.
-type Backup struct {
-	// Schedule has the form NAMESPACE/NAME. It is empty if no schedule includes the cluster.
-	Schedule string `json:"schedule,omitempty"`
-	// Run and StartedAt are empty if no backup has been verified.
-	Run       string       `json:"run,omitempty"`
-	StartedAt *metav1.Time `json:"startedAt,omitempty"`
-	// Problem says why there is none.
-	Problem string `json:"problem,omitempty"`
-}
-
-func (b Backup) printAge(p *view.Printer) {
-	if b.StartedAt == nil {
-		p.Field(view.Yellow, "Backup", b.Problem)
-		return
-	}
-	p.Field(view.Plain, "Backup",
-		fmt.Sprintf("verified %s ago: run %s of schedule %s", view.Age(b.StartedAt.Time), b.Run, b.Schedule))
 }
 
 // A Transfer is a backup or a restore that has not ended, or that still waits for something.
@@ -118,61 +96,6 @@ func (r *Report) AddBackups(ctx context.Context, s *kube.Session, all bool) erro
 		r.addTransfer(v1alpha1.KindRestore, &restore, &restore.Status.OperationStatus, "")
 	}
 	return err
-}
-
-// setBackups gives each cluster that stores data its last backup. A schedule can be in another namespace, so local, the
-// schedules of the session's namespace, apply only if the user may not list all.
-func (r *Report) setBackups(ctx context.Context, s *kube.Session, local []v1alpha1.HoldfastBackupSchedule) {
-	none := "none: no HoldfastBackupSchedule includes this cluster"
-	var visible v1alpha1.HoldfastBackupScheduleList
-	if err := s.List(ctx, &visible); err != nil && !meta.IsNoMatchError(err) {
-		visible.Items = local
-		none = "none in " + Scope(s.Namespace)
-	}
-	if slices.Contains(r.Denied, v1alpha1.KindSchedule) {
-		none = "unknown, because RBAC denies access to the schedules"
-	}
-
-	for i := range r.Clusters {
-		c := &r.Clusters[i]
-		if c.Verification != nil {
-			c.Backup.Problem = none
-		}
-		for _, schedule := range visible.Items {
-			c.noteBackups(&schedule, c.SourcesIn(ctx, s, &schedule))
-		}
-	}
-}
-
-// noteBackups records the schedule's oldest copy from the sources, because one failing stream or bucket must not hide
-// behind the others. It keeps the record of another schedule that is newer.
-func (c *Cluster) noteBackups(schedule *v1alpha1.HoldfastBackupSchedule, sources []string) {
-	name := client.ObjectKeyFromObject(schedule).String()
-	if len(sources) > 0 && c.Backup.StartedAt == nil {
-		c.Backup = Backup{Schedule: name, Problem: "none: schedule " + name + " has no verified copy of its data yet"}
-	}
-
-	kind := task.Bucket
-	if c.Kind == natscluster.KindNatsCluster {
-		kind = task.Stream
-	}
-	var oldest Backup
-	for _, copied := range schedule.Status.Copies {
-		switch {
-		case copied.Kind != string(kind) || !slices.Contains(sources, copied.Source):
-		case copied.StartedAt == nil:
-			if c.Backup.StartedAt == nil {
-				c.Backup.Problem = "incomplete: schedule " + name + " has no verified copy of " + copied.Name
-			}
-			return
-		case oldest.StartedAt == nil || copied.StartedAt.Before(oldest.StartedAt):
-			oldest = Backup{Schedule: name, Run: copied.Run, StartedAt: copied.StartedAt}
-		}
-	}
-
-	if oldest.StartedAt != nil && (c.Backup.StartedAt == nil || c.Backup.StartedAt.Before(oldest.StartedAt)) {
-		c.Backup = oldest
-	}
 }
 
 // list leaves the list empty if the kind is not installed or not readable.

@@ -60,10 +60,7 @@ func (c *Cluster) noteSuspicions(cluster *v1beta1.NatsCluster) {
 		return
 	}
 
-	streams := fmt.Sprintf("%d streams", len(suspected))
-	if len(suspected) == 1 {
-		streams = "1 stream"
-	}
+	streams := counted(len(suspected), "stream")
 	hasFullerReplica := func(d v1beta1.DamagedStream) bool { return len(d.Intact) > 0 && !replicas.NeedsChoice(d.Reason) }
 	lacking := lists.FlatMap(suspected, func(d v1beta1.DamagedStream) []string { return d.Damaged })
 	c.finding = "messages of " + streams + " may be missing"

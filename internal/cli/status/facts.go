@@ -1,9 +1,12 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
+	"path"
 	"strconv"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -29,6 +32,8 @@ func factsOf(object unstructured.Unstructured) []Fact {
 	switch {
 	case object.GetKind() == garagev1beta1.KindGarageBucket:
 		facts = bucketFacts(object)
+	case object.GetKind() == natsjetstream.KindNatsConsumer:
+		facts = consumerFacts(object)
 	case object.GroupVersionKind().Group == natsjetstream.GroupVersion.Group:
 		facts = streamFacts(object)
 	}
@@ -69,7 +74,7 @@ type limitedStream struct {
 	} `json:"status"`
 }
 
-func streamFacts(object unstructured.Unstructured) (facts []Fact) {
+func streamFacts(object unstructured.Unstructured) []Fact {
 	var stream limitedStream
 	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &stream) // validated by the CRD
 	server := stream.Status.Server
@@ -77,20 +82,44 @@ func streamFacts(object unstructured.Unstructured) (facts []Fact) {
 		return nil
 	}
 
-	if object.GetKind() != natsjetstream.KindNatsConsumer {
-		size := ptr.Deref(server.Bytes, resource.Quantity{})
-		facts = []Fact{
-			{Name: "Messages", Value: withLimit(server.Messages, stream.Spec.MaxMsgs, number)},
-			{Name: "Size", Value: withLimit(size.Value(), stream.Spec.MaxBytes.Value(), msgfmt.Size)},
-		}
+	size := ptr.Deref(server.Bytes, resource.Quantity{})
+	return []Fact{
+		{Name: "Messages", Value: withLimit(server.Messages, stream.Spec.MaxMsgs, number)},
+		{Name: "Size", Value: withLimit(size.Value(), stream.Spec.MaxBytes.Value(), msgfmt.Size)},
+		{Name: "Replicas", Value: describeGroup(server)},
+	}
+}
+
+func consumerFacts(object unstructured.Unstructured) []Fact {
+	var consumer natsjetstream.NatsConsumer
+	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &consumer) // validated by the CRD
+	spec := consumer.Spec
+	server := consumer.Status.Server
+	if server.Created == "" {
+		return nil
 	}
 
+	stream := "stream " + spec.Stream
+	if spec.StreamRef.Name != "" {
+		stream = "NatsStream " + path.Join(spec.StreamRef.Namespace, spec.StreamRef.Name)
+	}
+	facts := []Fact{
+		{Name: "Consumer", Value: cmp.Or(consumer.Status.Name, consumer.Name) + " of " + stream},
+		{Name: "Subjects", Value: cmp.Or(ptr.Deref(spec.FilterSubject, ""), msgfmt.Names(spec.FilterSubjects))},
+	}
+	if created, err := time.Parse(time.RFC3339, string(server.Created)); err == nil {
+		facts = append(facts, Fact{Name: "Created", Value: view.Age(created) + " ago"})
+	}
+	return append(facts, Fact{Name: "Replicas", Value: describeGroup(server)})
+}
+
+// describeGroup lists the leader and the followers of a stream or consumer.
+func describeGroup(server natsjetstream.ServerStatus) string {
 	var replicas []string
 	if server.Leader != "" {
 		replicas = append(replicas, server.Leader+" (leader)")
 	}
-	replicas = append(replicas, lists.Map(server.Replicas, describeFollower)...)
-	return append(facts, Fact{Name: "Replicas", Value: strings.Join(replicas, ", ")})
+	return strings.Join(append(replicas, lists.Map(server.Replicas, describeFollower)...), ", ")
 }
 
 func describeFollower(follower natsjetstream.ReplicaStatus) string {

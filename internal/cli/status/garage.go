@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -71,7 +72,7 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 	c.setGarageHealth(cluster)
 	c.noteEmptyServices()
 	factor := render.Factor(cluster)
-	c.noteFull(int(factor-1) / 2)
+	c.setGarageRoom(factor)
 	if c.Health == Healthy && len(c.Waits) == 0 && factor > 1 { // otherwise the cause is shown, or there are no replicas
 		c.warnIf(cluster.Status.Conditions, metav1.ConditionFalse, v1beta2.ConditionFullyReplicated)
 		c.warnIf(cluster.Status.Conditions, metav1.ConditionUnknown, v1beta2.ConditionFullyReplicated)
@@ -157,7 +158,7 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 		return
 	case isUnreadyHandle || health == nil:
 		return
-	case len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return m.Ready }):
+	case len(c.Members) > 0 && !slices.ContainsFunc(c.Members, servesReads):
 		c.Health = Unavailable // status.health is the last one that a node reported
 		return
 	case !ptr.Deref(health.Available, false):
@@ -189,6 +190,9 @@ func (c *Cluster) setGarageService(cluster *v1beta2.GarageCluster) {
 	switch replicated.Reason {
 	case v1beta2.ReasonBlockErrors:
 		c.finding = "some blocks could not be read or copied"
+		if failing := c.memberNames(hasBlockErrors); len(failing) > 0 {
+			c.finding += " on " + msgfmt.Names(failing)
+		}
 	case v1beta2.ReasonMetadataUnconfirmed:
 		c.finding = "a node's metadata may be incomplete"
 	}
@@ -206,6 +210,28 @@ func (c *Cluster) setGarageService(cluster *v1beta2.GarageCluster) {
 		c.Summary = "not fully replicated"
 	case replicated.Status != metav1.ConditionUnknown:
 		c.Summary = fmt.Sprintf("replication factor %d", factor)
+	}
+}
+
+// servesReads includes a node with a full disk, which is not ready although it responds.
+func servesReads(m Member) bool { return m.Ready || m.Full }
+
+func hasBlockErrors(m Member) bool {
+	return m.Object.(*v1beta1.GarageNode).Status.Replication.BlockErrors > 0
+}
+
+// setGarageRoom says whether the storage nodes that are full or down leave a write quorum.
+func (c *Cluster) setGarageRoom(factor int32) {
+	full := c.fullMembers()
+	down := lists.Count(c.Members, func(m Member) bool { return m.isDown() && m.Role != v1beta2.TierGateway })
+	switch {
+	case len(full) == 0:
+	case len(full)+down > int(factor-1)/2:
+		c.room = "writes are refused by " + msgfmt.Names(full)
+	case c.service == clientsWork:
+		c.room = clientsWork + ", but new data gets no replica on " + msgfmt.Names(full)
+	default:
+		c.room = "new data gets no replica on " + msgfmt.Names(full)
 	}
 }
 
@@ -277,6 +303,8 @@ func garageMember(cluster v1beta2.GarageClusterStatus, node *v1beta1.GarageNode)
 	case cluster.StorageDrain.GarageNodeName == node.Name:
 		member.Activity = Draining
 		member.planned = true
+	case meta.IsStatusConditionTrue(node.Status.Conditions, v1beta1.ConditionOutOfService):
+		member.Activity = v1beta1.ConditionOutOfService
 	case cluster.StorageRollout.GarageNodeName == node.Name:
 		member.Activity = restarting
 	case ptr.Deref(node.Spec.Maintenance.Suspended, false):

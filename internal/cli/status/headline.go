@@ -14,6 +14,7 @@ import (
 // Clauses of the headline.
 const (
 	clientsWork = "clients can read and write"
+	clientsFail = "clients cannot read or write"
 	allCurrent  = "all replicas are current"
 	oneReplica  = "the data has only one replica"
 )
@@ -35,8 +36,9 @@ func (c *Cluster) setHeadline() {
 		c.Health = Changing
 	}
 
+	c.noteFull()
 	c.noteFinding()
-	clauses := []string{count, c.describeService(ready, missing), c.Summary, c.finding}
+	clauses := []string{count, c.describeService(ready, missing), c.room, c.Summary, c.finding, c.unreplicated}
 	c.Summary = strings.Join(lists.Filter(clauses, func(clause string) bool { return clause != "" }), "; ")
 }
 
@@ -77,9 +79,9 @@ func (c *Cluster) isStarting() bool {
 // operator's observation, so most of them must be ready too.
 func (c *Cluster) describeService(ready, missing int) string {
 	switch {
-	case c.Health == Unavailable && c.Summary == "":
-		return "clients cannot read or write"
-	case !slices.Contains([]Health{Healthy, Changing, Degraded}, c.Health), missing > 0 && ready <= missing:
+	case c.Health == Unavailable && (c.Summary == "" || c.service == clientsFail):
+		return clientsFail
+	case !slices.Contains([]Health{Healthy, Changing, Degraded, Full}, c.Health), missing > 0 && ready <= missing:
 		return ""
 	case missing > 0 && c.service == clientsWork:
 		return c.service + ", but redundancy is reduced"
@@ -106,29 +108,33 @@ func (c *Cluster) noteFinding() {
 	}
 }
 
-// noteFull names the members without room for writes. Writes still succeed if up to tolerated members are full or
-// down. An outage with another cause stays the headline.
-func (c *Cluster) noteFull(tolerated int) {
-	full := lists.Map(lists.Filter(c.Members, func(m Member) bool { return m.Full }), func(m Member) string {
-		return m.Name
-	})
-	down := lists.Count(c.Members, func(m Member) bool { return !m.Ready && !m.Full && !m.planned })
-	hasOtherCause := down > 0 || len(full) <= tolerated
-	if len(full) == 0 || (c.Health == Unavailable && hasOtherCause) {
+// noteFull says what the members without room mean for writes. An outage or an unknown health stays the headline.
+func (c *Cluster) noteFull() {
+	full := c.fullMembers()
+	if len(full) == 0 {
+		return
+	}
+	if c.Health == Unavailable || c.Health == Unknown {
+		c.room = "no room for writes on " + msgfmt.Names(full)
 		return
 	}
 
-	wasWell := c.Health == Healthy || c.Health == Changing
-	summary := "new data gets no replica on " + msgfmt.Names(full)
-	switch {
-	case len(full)+down > tolerated:
-		summary = "writes are refused by " + msgfmt.Names(full)
-	case wasWell:
-		summary = clientsWork + ", but " + summary
-	}
-	if !wasWell && c.Summary != "" && c.Summary != allCurrent {
-		summary += "; " + c.Summary
-	}
 	c.Health = Full
-	c.Summary = summary
+	if c.service == clientsWork { // c.room is more exact
+		c.service = ""
+	}
+	if c.Summary == allCurrent {
+		c.Summary = ""
+	}
 }
+
+func (c *Cluster) fullMembers() []string {
+	return c.memberNames(func(m Member) bool { return m.Full })
+}
+
+func (c *Cluster) memberNames(matches func(Member) bool) []string {
+	return lists.Map(lists.Filter(c.Members, matches), func(m Member) string { return m.Name })
+}
+
+// isDown reports whether the member accepts no writes for another reason than a lack of room.
+func (m Member) isDown() bool { return !m.Ready && !m.Full && !m.planned }

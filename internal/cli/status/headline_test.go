@@ -16,9 +16,11 @@ import (
 
 	backup "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	nats "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -50,8 +52,8 @@ func TestHealthyClusterShowsItsDataIn25Lines(t *testing.T) {
 		"spec: {servers: ['nats://demo.demo.svc']}, status: {conditions: [{type: Ready, status: 'True'}]}")
 
 	for want, more := range map[string][]client.Object{
-		"Backup none: no " + backup.KindSchedule:                  nil,
-		"Backup verified 6h ago: run r1 of schedule demo/nightly": {schedule, connection},
+		"Backup none: no " + backup.KindSchedule:                                       nil,
+		"Backup verified 6h ago for 1 of 500 streams: run r1 of schedule demo/nightly": {schedule, connection},
 	} {
 		s := sessionWith(t, append(natsWith(t, func(*nats.NatsClusterStatus) {}), more...))
 		report, err := Read(t.Context(), s, "nats/demo")
@@ -96,12 +98,103 @@ func TestSuspicionChangesOnlyTheWording(t *testing.T) {
 }
 
 func TestStreamWithoutItsOnlyServerIsUnavailable(t *testing.T) {
-	objects := withLast(natsIn(t, "demo-2 does not answer", nil, "", up, up, down), func(c *nats.NatsCluster) {
-		c.Status.Conditions[0].Reason = nats.ReasonServersSilent
-		c.Status.Servers[2].UnreplicatedStreams = []string{"$G/cache"}
+	for reason, message := range map[string]string{
+		nats.ReasonServersSilent:  "demo-2 does not answer",
+		nats.ReasonMembersOffline: "JetStream is not up on demo-2",
+	} {
+		objects := withLast(natsIn(t, message, nil, "", up, up, down), func(c *nats.NatsCluster) {
+			c.Status.Conditions[0].Reason = reason
+			c.Status.Servers[2].UnreplicatedStreams = []string{"$G/cache"}
+		})
+
+		expectStatus(t, "nats", objects, "some streams are unavailable", "its only replica is on demo-2", "!can read")
+	}
+}
+
+func TestSilentLeaderIsNoOutage(t *testing.T) {
+	objects := natsWith(t, func(s *nats.NatsClusterStatus) {
+		s.Conditions[0] = conditionOf(nats.ConditionSettled, metav1.ConditionFalse, nats.ReasonServersSilent+" Why")
+		s.Servers[1].Unsettled = new(true)
 	})
 
-	expectStatus(t, "nats", objects, "some streams are unavailable", "its only replica is on demo-2", "!can read")
+	expectStatus(t, "nats", objects, "Degraded", "s0 3.0 GiB 3 demo-1 its leader does not answer", "!unavailable")
+}
+
+func TestUnreplicatedStreamsAreCounted(t *testing.T) {
+	objects := natsWith(t, func(s *nats.NatsClusterStatus) {
+		s.Servers[0].UnreplicatedStreams = []string{"$G/a"}
+		s.Servers[2].UnreplicatedStreams = []string{"$G/b"}
+	})
+
+	expectStatus(t, "nats", objects, "Healthy", "all replicas are current; 2 streams have only one replica")
+}
+
+func TestUnavailableClusterHasNoLeaders(t *testing.T) {
+	objects := natsIn(t, "no server answers", nil, "", down, down, down)
+	withLast(objects, func(c *nats.NatsCluster) {
+		c.Status.JetStream.Streams = []nats.StreamSummary{{Account: "$G", Name: "s", Replicas: 3, Leader: "demo-1"}}
+		c.Status.Conditions = append(c.Status.Conditions,
+			conditionOf(nats.ConditionReady, metav1.ConditionFalse, nats.ReasonQuorumUnavailable))
+	})
+
+	expectStatus(t, "nats", objects, "Unavailable 0 of 3 ready; clients cannot read or write", "!LEADER", "!leader")
+}
+
+func TestFullServerDoesNotHideAnOutage(t *testing.T) {
+	fill := func(c *nats.NatsCluster) { c.Status.Servers[0].Storage.Full = new(true) }
+
+	expectStatus(t, "nats", withLast(settledNATS(t, nats.ReasonQuorumUnavailable, down), fill),
+		"Unavailable 0 of 1 ready; clients cannot read or write; no room for writes on demo-0")
+
+	unobserved := withLast(natsIn(t, "", nil, "", up), func(c *nats.NatsCluster) { c.Status.Conditions = nil })
+	expectStatus(t, "nats", withLast(unobserved, fill), "Unknown 1 of 1 ready; no room for writes on demo-0")
+
+	leaderless := natsWith(t, func(s *nats.NatsClusterStatus) { s.JetStream.Streams[0].Leader = "" })
+	expectStatus(t, "nats", withLast(leaderless, fill), "Full 3 of 3 ready; some streams are unavailable; writes are")
+}
+
+func TestFullServersSayWhichWritesFail(t *testing.T) {
+	full := func(count int, waits common.Waits) []client.Object {
+		return natsWith(t, func(s *nats.NatsClusterStatus) {
+			s.Waits = waits
+			for i := range count {
+				s.Servers[i].Storage.Full = new(true)
+			}
+		})
+	}
+	memory := during(wait.Health, "", wait.Gate{Name: "MemoryBelowLimit"}.Closed("no room").On("demo-0", "demo-1"))
+
+	expectStatus(t, "nats", full(1, nil), "Full", "writes are refused by demo-0, but replicated streams continue")
+	expectStatus(t, "nats", full(2, nil), "Full", "writes are refused by demo-0, demo-1", "!continue")
+	expectStatus(t, "nats", full(2, memory), "writes to memory streams are refused by demo-0, demo-1", "!volumes")
+}
+
+func TestMessagesUseTheNamesOfTheTables(t *testing.T) {
+	closed := refused.Closed("Pod demo-1-0 is not Ready; stream $G/orders waits for Pod other-0").
+		With(wait.Do("As a user of account $G, list jetstream/$G/streams", "ls", "$G/orders"))
+
+	expectStatus(t, "nats", natsIn(t, "", during(wait.Health, "", closed), "", up, up, up),
+		"the Pod of demo-1 is not Ready; stream orders waits for Pod other-0",
+		"As a user of the default account, list jetstream/$G/streams: ls '$G/orders'")
+}
+
+func TestRefusalOfAPodIsQuotedOnce(t *testing.T) {
+	const failure = `pods "demo-1-0" is forbidden: exceeded quota`
+	waits := slices.Concat(
+		during("RollingRestart", "demo-1", patient.Closed("Pod demo-1-0 cannot be created: "+failure)),
+		during(wait.Health, "", scheduling.CheckAdmitted("demo", "demo-1", failure)))
+
+	expectStatus(t, "nats", natsIn(t, "", waits, "", up, down, up),
+		"the Pod of demo-1 cannot be created Waiting Kubernetes refuses the Pod of demo-1: "+failure)
+}
+
+func TestMemberThatIsOutOfServiceSaysSo(t *testing.T) {
+	objects := withLast(garageIn(nil, up, up, down), func(node *v1beta1.GarageNode) {
+		node.Status.Conditions = append(node.Status.Conditions,
+			conditionOf(v1beta1.ConditionOutOfService, metav1.ConditionTrue, v1beta1.ReasonStopped))
+	})
+
+	expectStatus(t, "garage", objects, "Degraded 2 of 3 ready", "garage-2 no OutOfService", "!Not ready")
 }
 
 func TestFailedVerificationIsNotHealthy(t *testing.T) {
@@ -119,6 +212,13 @@ func TestFullGarageNodesSayWhetherWritesSucceed(t *testing.T) {
 	expectStatus(t, "garage", full("garage-0"), "Full", "can read and write, but new data gets no replica on garage-0")
 	expectStatus(t, "garage", full("garage-0", "garage-1"), "Full", "writes are refused by garage-0, garage-1",
 		"#if-a-volume-is-already-full")
+
+	unready := garageIn(during(wait.Health, "", gate.Closed("no room").On("garage-0")), down)
+	expectStatus(t, "garage", unready, "Full 0 of 1 ready", "!cannot read")
+
+	objects := garageIn(during(wait.Health, "", gate.Closed("no room").On("garage-0")), up, up, up, down)
+	withLast(objects, func(node *v1beta1.GarageNode) { node.Spec.Gateway = new(true) })
+	expectStatus(t, "garage", objects, "Full", "clients can read and write", "!refused")
 }
 
 func TestSingleGarageNodeLacksNoReplica(t *testing.T) {
@@ -174,6 +274,16 @@ func TestOneRequestIsOneOperation(t *testing.T) {
 	}
 }
 
+func TestOnlyTheDeletionOfAMemberIsPartOfARequest(t *testing.T) {
+	objects := garageIn(slices.Concat(during("Scaling", ""), during("Deletion", "", patient.Closed("stopping"))), up)
+	expectStatus(t, "garage", objects, "Running Scaling", "Waiting stopping", "!Deletion")
+
+	expectStatus(t, "garage", withLast(objects, func(c *v1beta2.GarageCluster) {
+		c.DeletionTimestamp = new(metav1.Now())
+		c.Finalizers = []string{"example.com/test"}
+	}), "Running Deletion")
+}
+
 func TestResourcesShowTheirData(t *testing.T) {
 	const server = `status: {server: {created: x, messages: 40, bytes: 3Mi, leader: demo-1,
 		replicas: [{name: demo-0, current: true}, {name: demo-2, current: false, lag: 7}]}}`
@@ -187,6 +297,12 @@ func TestResourcesShowTheirData(t *testing.T) {
 			want: []string{"Messages 40 Size 3.0 MiB of 12.0 MiB [##--------] 25% " + replicas},
 		},
 		{kind: "NatsConsumer", fields: server, want: []string{replicas, "!Messages"}},
+		{
+			kind: "NatsConsumer",
+			fields: `spec: {stream: ORDERS, filterSubject: orders.new},
+				status: {name: billing, server: {created: "2001-01-01T00:00:00.5Z"}}`,
+			want: []string{"Consumer billing of stream ORDERS Subjects orders.new Created"},
+		},
 		{
 			kind: "GarageBucket", fields: "status: {quotaUsage: {objectCount: 9, objectLimit: 10, sizeBytes: 2048}}",
 			want: []string{"Objects 9 of 10 [#########-] 90% Size 2.0 KiB"},

@@ -21,6 +21,7 @@ const (
 var helpPages = map[string]map[string]string{
 	natscluster.KindNatsCluster: {
 		"StorageBelowLimit": "how-to/nats-volumes.md#expand-volumes",
+		"MemoryBelowLimit":  "troubleshooting/nats.md#a-server-cannot-write",
 		"StorageWritable":   "troubleshooting/nats.md#a-server-cannot-write",
 		"StreamsCopied":     "troubleshooting/nats.md#a-copy-stands-still",
 		"Creation":          "troubleshooting/nats.md#a-new-cluster-gets-no-pods",

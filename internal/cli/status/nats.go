@@ -17,10 +17,17 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
+
+const metaLeader = "meta leader"
+
+// minFaultTolerant is the size of the smallest cluster whose replicated streams can do without one server.
+const minFaultTolerant = 3
 
 func describeNATS(ctx context.Context, reader client.Reader, object *unstructured.Unstructured, c *Cluster) error {
 	cluster := &v1beta1.NatsCluster{}
@@ -57,7 +64,9 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 	c.setNATSService(cluster)
 	c.noteLostReplicas(cluster.Status.Removals)
 	c.setDamage(cluster)
-	c.noteFull(0 /* tolerated */)
+	c.setNATSRoom()
+	c.countUnreplicated(cluster)
+	c.forgetLeaders()
 	c.notePending(cluster.Status.ObservedGeneration)
 	c.Network = condition(conditions, v1beta1.ConditionAccessRestricted).Message
 	c.warnOfPressure(condition(conditions, v1beta1.ConditionStoragePressure))
@@ -124,6 +133,8 @@ func (c *Cluster) setNATSService(cluster *v1beta1.NatsCluster) {
 	}
 
 	switch {
+	case c.Health == Unavailable:
+		c.service = clientsFail
 	case cluster.Spec.JetStream == nil && !hasMetaLeader:
 		c.service = "clients can connect"
 		data = ""
@@ -134,6 +145,55 @@ func (c *Cluster) setNATSService(cluster *v1beta1.NatsCluster) {
 	}
 	if isSettled && c.Summary != "" && cluster.Spec.Gateway == nil {
 		c.Summary = data
+	}
+}
+
+// setNATSRoom says which writes the full servers refuse. The leader of a replicated stream steps down when it is full.
+func (c *Cluster) setNATSRoom() {
+	full := c.fullMembers()
+	if len(full) == 0 {
+		return
+	}
+
+	writes := "writes"
+	if c.waitAt(storage.GateMemory) != nil {
+		writes = "writes to memory streams"
+	}
+	c.room = writes + " are refused by " + msgfmt.Names(full)
+
+	othersServe := len(c.Members) >= minFaultTolerant && !slices.ContainsFunc(c.Members, Member.isDown)
+	if len(full) == 1 && othersServe && c.service == clientsWork {
+		c.room += ", but replicated streams continue on the other servers"
+	}
+}
+
+// countUnreplicated counts the streams that the loss of one server would lose, although the cluster has several.
+func (c *Cluster) countUnreplicated(cluster *v1beta1.NatsCluster) {
+	servers := cluster.Status.Servers
+	streams := lists.Unique(lists.FlatMap(servers, func(s v1beta1.ServerStatus) []string { return s.UnreplicatedStreams }))
+	mayHaveMore := func(s v1beta1.ServerStatus) bool { return observe.MayBeCut(s.UnreplicatedStreams) }
+	switch {
+	case cluster.Spec.Replicas == 1 || len(streams) == 0:
+	case len(streams) == 1:
+		c.unreplicated = "1 stream has only one replica"
+	case slices.ContainsFunc(servers, mayHaveMore):
+		c.unreplicated = fmt.Sprintf("at least %d streams have only one replica", len(streams))
+	default:
+		c.unreplicated = fmt.Sprintf("%d streams have only one replica", len(streams))
+	}
+}
+
+// forgetLeaders hides the leaders of a cluster without a quorum, which the status can have from before the outage.
+func (c *Cluster) forgetLeaders() {
+	if c.Health != Unavailable {
+		return
+	}
+
+	for i := range c.Streams {
+		c.Streams[i].Leader = ""
+	}
+	if leader := lists.Find(c.Members, func(m Member) bool { return m.Role == metaLeader }); leader != nil {
+		leader.Role = ""
 	}
 }
 
@@ -201,7 +261,7 @@ func natsMember(cluster v1beta1.NatsClusterStatus, server v1beta1.ServerStatus) 
 	case cluster.SpareServer:
 		member.Role = "spare"
 	case ptr.Deref(cluster.JetStream, v1beta1.JetStreamStatus{}).MetaLeader:
-		member.Role = "meta leader"
+		member.Role = metaLeader
 	}
 
 	rollout := ptr.Deref(cluster.Rollout, v1beta1.RolloutStatus{})

@@ -38,6 +38,8 @@ type Operation struct {
 
 	// delegated is true if only other operations can end its causes.
 	delegated bool
+	// deletesCluster distinguishes that request from the deletion of a member, which has the same name.
+	deletesCluster bool
 }
 
 // isPlanned reports whether the operation is a change, and not a problem outside any.

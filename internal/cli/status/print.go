@@ -147,7 +147,7 @@ func (c *Cluster) print(p *view.Printer) {
 
 	c.PrintNext(p)
 	p.Field(view.Plain, "Help", c.Help)
-	c.Backup.printAge(p)
+	c.printBackup(p)
 	c.printMembers(p)
 	c.printStreams(p)
 }

@@ -16,10 +16,10 @@ import (
 var parts = map[string][]string{
 	"Retirement":      {"Drain", "LayoutChange"},
 	"FactorMigration": {"Scaling", "LayoutChange"},
-	"Recovery":        {"Replacement", "Repair", "Creation", "Scaling", "PoolChange", "LayoutChange"},
-	"Replacement":     {"Creation", "Drain", "LayoutChange"},
-	"PoolChange":      {"Drain", "LayoutChange"},
-	"Scaling":         {"Creation", "Drain", "LayoutChange"},
+	"Recovery":        {"Replacement", "Repair", "Creation", "Scaling", "PoolChange", "LayoutChange", "Deletion"},
+	"Replacement":     {"Creation", "Drain", "LayoutChange", "Deletion"},
+	"PoolChange":      {"Drain", "LayoutChange", "Deletion"},
+	"Scaling":         {"Creation", "Drain", "LayoutChange", "Deletion"},
 	"Drain":           {"LayoutChange"},
 	"VolumeExpansion": {"LayoutChange"},
 	"Expansion":       {"Reload"},
@@ -31,12 +31,16 @@ var parts = map[string][]string{
 func (o Operation) isPartOf(request Operation) bool {
 	restartsSource := request.Name == drain.Operation && request.Total > 0 && o.Name == rollout.Operation &&
 		strings.HasPrefix(request.Step, o.Step+" ")
-	return !o.Blocked && !request.Blocked && (restartsSource || slices.Contains(parts[request.Name], o.Name))
+	isListed := !o.deletesCluster && slices.Contains(parts[request.Name], o.Name)
+	return !o.Blocked && !request.Blocked && (restartsSource || isListed)
 }
 
 // asRequests returns one operation for each request, with the causes of its parts. It marks those that only wait for
 // their turn. An operation that needs the user stays as it is.
-func asRequests(all []Operation) (requests []Operation) {
+func (c *Cluster) asRequests(all []Operation) (requests []Operation) {
+	for i, o := range all {
+		all[i].deletesCluster = o.Name == "Deletion" && c.Object.GetDeletionTimestamp() != nil
+	}
 	for i, o := range all {
 		if requestOf(all, i) < 0 {
 			requests = append(requests, o.withParts(all, i))

@@ -100,6 +100,9 @@ type Cluster struct {
 
 	// service says what clients could do at the operator's last observation, or is "" if that is not known.
 	service string
+	// room says which writes fail because members are full, and unreplicated counts the streams with one replica in a
+	// cluster of several servers. Either can be "".
+	room, unreplicated string
 	// finding describes a replica that lacks data. It changes the wording, but neither an exit code nor a decision.
 	finding string
 	// withoutFinding is the health that the finding has replaced, or "".
@@ -366,6 +369,7 @@ func (sys system) read(ctx context.Context, s *kube.Session, name string) ([]Clu
 		if sys.reword != nil {
 			sys.reword(ctx, s, &c)
 		}
+		c.simplifyMessages()
 		clusters = append(clusters, c)
 	}
 	return clusters, nil
@@ -376,7 +380,7 @@ func (c *Cluster) finish() {
 	slices.SortFunc(c.Members, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name)) // 2 before 10
 	})
-	c.Operations = append(c.Operations, asRequests(operationsOf(c.Waits))...)
+	c.Operations = append(c.Operations, c.asRequests(operationsOf(c.Waits))...)
 	if !c.outdated && slices.ContainsFunc(c.Waits, isAbandoned) {
 		c.Health = Unknown
 		c.outdated = true

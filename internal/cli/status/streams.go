@@ -46,6 +46,8 @@ func (c *Cluster) setStreams(cluster v1beta1.NatsClusterStatus) {
 		if summary.Leader == "" {
 			stream.Unavailable = true
 			stream.Problem = "unavailable: no leader"
+		} else if isSilent(cluster, summary.Leader) {
+			stream.Problem = "its leader does not answer the operator"
 		}
 	}
 
@@ -62,9 +64,18 @@ func (c *Cluster) setStreams(cluster v1beta1.NatsClusterStatus) {
 	c.StreamCount = max(int(jetstream.StreamCount), len(c.Streams))
 }
 
-// addStrandedStreams adds the streams whose only server does not answer, and which no server therefore reports.
+// isSilent reports whether the operator got no report from the server, which may still serve clients.
+func isSilent(cluster v1beta1.NatsClusterStatus, name string) bool {
+	server := lists.FirstOrZero(cluster.Servers, func(server v1beta1.ServerStatus) bool { return server.Name == name })
+	reason := condition(cluster.Conditions, v1beta1.ConditionSettled).Reason
+	return reason == v1beta1.ReasonServersSilent && isUnsettled(server)
+}
+
+// addStrandedStreams adds the streams whose only server does not answer or runs without JetStream, and which no server
+// therefore reports.
 func (c *Cluster) addStrandedStreams(cluster v1beta1.NatsClusterStatus) {
-	if condition(cluster.Conditions, v1beta1.ConditionSettled).Reason != v1beta1.ReasonServersSilent {
+	reason := condition(cluster.Conditions, v1beta1.ConditionSettled).Reason
+	if reason != v1beta1.ReasonServersSilent && reason != v1beta1.ReasonMembersOffline {
 		return
 	}
 

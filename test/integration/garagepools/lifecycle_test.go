@@ -3,6 +3,7 @@
 package garagepools
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,6 +16,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -92,6 +96,33 @@ func TestReplacementJoinsBeforeMemberDrains(t *testing.T) {
 	f.expectMembers(1, 2, 3)
 	f.Expect([]int{f.garage.Blocks(0), f.garage.Blocks(3)}).To(gomega.Equal([]int{0, 4}))
 	f.Expect(f.host(0).Annotations).To(gomega.HaveLen(1), "the record of a drained member's disks must be removed")
+}
+
+func TestMovedLabelIsOneOperation(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	f.bootstrap()
+	session := &kube.Session{Client: f.Client, Namespace: f.Namespace}
+	var outputs []string
+
+	f.selectHosts(poolName, outOfPool, 0)
+	f.selectHosts(poolName, intoPool, 3)
+	f.until("the removal of the old member", func() bool {
+		report, err := status.Read(t.Context(), session, "garage/"+clusterName)
+		f.Must(err)
+		var out strings.Builder
+		report.Print(view.New(&out))
+		outputs = append(outputs, out.String())
+		_, remains := f.members()[0]
+		return !remains
+	})
+
+	f.Expect(outputs).To(gomega.ContainElement(gomega.MatchRegexp(`Running +PoolChange\n +Step +Drain`)))
+	for _, output := range slices.Compact(outputs) {
+		t.Log(output)
+		f.Expect(strings.Count(output, "  Running ")).To(gomega.BeNumerically("<=", 1))
+		f.Expect(output).NotTo(gomega.MatchRegexp("RollingRestart|ee condition"))
+	}
 }
 
 func TestRemovedPoolDrainsOneMemberAtATime(t *testing.T) {

@@ -390,7 +390,7 @@ func TestLostKeysAfterARaisedHistoryFailAVerification(t *testing.T) {
 	l.stopControllers()
 	l.stopControllers = l.startController(scrubbing)
 	l.Expect(l.plugin("verify demo --yes")).
-		To(gomega.MatchRegexp(`(?s)^exit 2.*demo-1 Differs.*lacks messages of .G/KV_b, .G/queue`))
+		To(gomega.MatchRegexp(`(?s)^exit 2.*demo-1 Differs.*lacks messages of KV_b, queue`))
 	l.Expect(l.plugin("status demo")).To(gomega.ContainSubstring("demo-1 Differs"))
 
 	t.Log("A repair restores the keys, and the result follows.")

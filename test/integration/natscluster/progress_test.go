@@ -114,7 +114,8 @@ func TestCopyThatStandsStillNeedsTheUser(t *testing.T) {
 	report := l.plugin("status")
 	t.Log(report)
 	l.Expect(strings.Join(strings.Fields(report), " ")).To(gomega.And(
-		gomega.ContainSubstring(stuckPosition), gomega.Not(gomega.ContainSubstring("No action is needed"))))
+		gomega.ContainSubstring(strings.Replace(stuckPosition, "$G/", "", 1)),
+		gomega.Not(gomega.ContainSubstring("No action is needed"))))
 
 	t.Log("The first remedy ends the wait.")
 	l.Expect(l.command("StreamsCopied")).To(gomega.Equal("nats stream cluster step-down --preferred demo-1 -- orders"))

@@ -318,6 +318,7 @@ func TestQuotaOfPodsCostsNoSidecar(t *testing.T) {
 	report := l.plugin("status demo")
 	t.Log(report)
 	l.Expect(report).NotTo(gomega.ContainSubstring("RollingRestart"))
+	l.Expect(strings.Count(report, "exceeded")).To(gomega.Equal(1))
 
 	lift()
 	l.untilSteady("demo")

@@ -69,6 +69,30 @@ func TestFullNATSStoreIsTheHeadlineUntilItGrows(t *testing.T) {
 	}
 }
 
+func TestReplicatedStreamsOutliveOneFullServer(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	f.Must(f.apply(strings.Replace(f.startNATSController(3, ""), "1Gi", "64Mi", 1)))
+	f.awaitIdle("demo")
+	js := f.jetStream()
+	publish := func(subject string) error {
+		_, err := js.Publish(t.Context(), subject, make([]byte, 100_000))
+		return err
+	}
+
+	f.ok(realnats.CreateStream(t.Context(), js, jetstream.StreamConfig{Name: "orders", Replicas: 3}))
+	logs, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "logs"})
+	f.Must(err)
+	server := logs.CachedInfo().Cluster.Leader
+	f.ok(realnats.Lead(t.Context(), js, "orders", server))
+	f.Eventually(publish).WithArguments("logs").WithPolling(0).Should(gomega.MatchError(gomega.ContainSubstring("10023")))
+
+	f.pokeNATS("full")
+	f.await("status demo", cli.ExitNo, "Full", "refused by "+server+", but replicated streams continue",
+		"1 stream has only one replica")
+	f.Eventually(publish).WithArguments("orders").MustPassRepeatedly(10).Should(gomega.Succeed())
+}
+
 func TestStatusAndAuditOfNATSFitOnAScreen(t *testing.T) {
 	tier.FullOnly(t)
 	f := newFixture(t)
@@ -100,9 +124,10 @@ func TestStatusAndAuditOfNATSFitOnAScreen(t *testing.T) {
 	many := f.await("status", 0, "Healthy", "LEADER ORDERS", "and 495 more")
 	f.Expect(many.lines()).To(gomega.BeNumerically("<=", screenLines))
 
-	t.Log("A member has the same name in every command.")
+	t.Log("A member has the same name in every command, and its empty memory streams are no loss.")
 	for _, member := range []string{"demo-1", "demo/demo-1", "demo demo/demo-1"} {
-		f.expect("restart "+member+" <<< n", cli.ExitNo, "Restart demo-1 in NatsCluster")
+		prompt := f.expect("restart "+member+" <<< n", cli.ExitNo, "Restart demo-1 in NatsCluster")
+		f.Expect(prompt.String()).NotTo(gomega.MatchRegexp("LOSS|Lost|0 messages"))
 	}
 }
 

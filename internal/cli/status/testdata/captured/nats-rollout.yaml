@@ -1,44 +1,8 @@
-capturedAt: '2026-12-30T20:46:12Z'
+capturedAt: '2027-01-04T08:56:10Z'
 objects:
-- apiVersion: apps/v1
-  kind: Deployment
-  metadata:
-    name: holdfast-nats-auth-controller
-    namespace: default
-    creationTimestamp: '2026-12-30T20:45:27Z'
-    labels: {}
-    annotations: {}
-  spec:
-    template:
-      spec:
-        nodeSelector: {}
-- apiVersion: apps/v1
-  kind: Deployment
-  metadata:
-    name: holdfast-nats-cluster-controller
-    namespace: default
-    creationTimestamp: '2026-12-30T20:45:27Z'
-    labels: {}
-    annotations: {}
-  spec:
-    template:
-      spec:
-        nodeSelector: {}
-- apiVersion: apps/v1
-  kind: Deployment
-  metadata:
-    name: holdfast-nats-jetstream-controller
-    namespace: default
-    creationTimestamp: '2026-12-30T20:45:27Z'
-    labels: {}
-    annotations: {}
-  spec:
-    template:
-      spec:
-        nodeSelector: {}
 - apiVersion: cluster.nats.mikluko.io/v1beta1
   kind: NatsCluster
-  metadata: {name: demo, namespace: default, generation: 2, creationTimestamp: '2026-12-30T20:45:30Z'}
+  metadata: {name: demo, namespace: default, generation: 2, creationTimestamp: '2027-01-04T08:55:04Z'}
   spec:
     jetstream:
       volumeClaimTemplate:
@@ -47,49 +11,60 @@ objects:
             requests: {storage: 1Gi}
           storageClassName: default
     replicas: 3
-    version: 2.15.3
+    version: 2.15.4
   status:
     conditions:
     - {message: 2 of 3 servers ready, reason: QuorumAvailable, status: 'True', type: Ready}
-    - {message: 2 Raft groups have a member offline on demo-0, reason: MembersOffline, status: 'False', type: Settled}
+    - {message: 2 Raft groups have a member offline on demo-0, reason: MembersOffline, status: 'False',
+      type: Settled}
     - {message: 'restarting demo-0 (3 of 3); waiting for Settled: Pod demo-0-0 is shutting down', reason: RollingRestart,
       status: 'True', type: Progressing}
     - {message: 'restarting demo-0 (3 of 3); waiting for Settled: Pod demo-0-0 is shutting down', reason: RollingRestart,
       status: 'True', type: Reconciling}
-    - {message: 'some replicas are unavailable, or are still being compared', reason: NotCompared, status: Unknown, type: ReplicasAgree}
-    config: {appliedBy: Restart, restartReason: 'another client changed the Pod template, for example for a rollout restart',
-      revision: 2a460382af}
+    - {message: 'some replicas are unavailable, or are still being compared', reason: NotCompared, status: Unknown,
+      type: ReplicasAgree}
     endpoints: {client: 'nats://demo.default.svc:4222', monitor: 'http://demo-headless.default.svc:8222'}
     jetstream:
-      limits: {maxFileStore: '1020054732'}
-      metaLeader: demo-1
+      limits: {maxFileStore: 768Mi}
+      metaLeader: demo-2
+      streamCount: 1
+      streams:
+      - account: $G
+        behind: [demo-0]
+        leader: demo-1
+        name: ORDERS
+        replicas: 3
     observedGeneration: 2
     readyReplicas: 2
-    recreations:
-    - {count: 1, object: pod/demo-2-0, spec: 0abcb77c, uid: 90491f40-bc95-4f3b-8781-071d3a85e1a8}
-    - {count: 1, object: pod/demo-1-0, spec: 0abcb77c, uid: 89655324-21eb-4ba9-b9dc-a63086907eb5}
-    - {count: 1, object: pod/demo-0-0, spec: 0abcb77c, uid: 71820c11-4461-4a60-ac30-4d6fdd65de6f}
     replicas: 3
     rollout:
       current: demo-0
-      gate: {since: '2026-12-30T20:46:07Z', waitingFor: Settled}
+      gate: {since: '2027-01-04T08:56:08Z', waitingFor: Settled}
       minors: ['2.15']
-      targetRevision: 2a460382af
+      targetRevision: 8e2d947a85
       updated: [demo-1, demo-2]
     servers:
-    - {configRevision: 2a460382af, inventoryVolumeUID: d1718fcf-6b9b-4559-8578-542979cd5a48, message: Pod demo-0-0 is
-        shutting down, name: demo-0, ready: false, unsettled: true, version: 2.15.3, volumeUID: d1718fcf-6b9b-4559-8578-542979cd5a48}
-    - {configRevision: 2a460382af, inventoryVolumeUID: 4b2498bd-23a8-4551-9c42-0a57104d5dcf, name: demo-1, ready: true,
-      version: 2.15.3, volumeUID: 4b2498bd-23a8-4551-9c42-0a57104d5dcf}
-    - {configRevision: 2a460382af, inventoryVolumeUID: a13054b8-ea3a-4c19-a5b2-50e0ea92cd0b, name: demo-2, ready: true,
-      version: 2.15.3, volumeUID: a13054b8-ea3a-4c19-a5b2-50e0ea92cd0b}
+    - message: Pod demo-0-0 is shutting down
+      name: demo-0
+      ready: false
+      storage: {limitBytes: 805306368}
+      unsettled: true
+      version: 2.15.4
+    - name: demo-1
+      ready: true
+      storage: {limitBytes: 805306368}
+      version: 2.15.4
+    - name: demo-2
+      ready: true
+      storage: {limitBytes: 805306368}
+      version: 2.15.4
     verification:
       members:
-      - {createdAt: '2026-12-30T20:45:32Z', name: demo-0}
-      - {createdAt: '2026-12-30T20:45:33Z', name: demo-1}
-      - {createdAt: '2026-12-30T20:45:34Z', name: demo-2}
+      - {createdAt: '2027-01-04T08:55:14Z', name: demo-0}
+      - {createdAt: '2027-01-04T08:55:15Z', name: demo-1}
+      - {createdAt: '2027-01-04T08:55:16Z', name: demo-2}
       result: Unverified
-    version: 2.15.3
+    version: 2.15.4
     waits:
     - cause: Pod demo-0-0 is shutting down
       done: 2
@@ -97,8 +72,8 @@ objects:
       members: [demo-0]
       needsUser: false
       operation: RollingRestart
-      progress: {advancedAt: '2026-12-30T20:46:07Z', measuredAt: '2026-12-30T20:46:07Z', timer: '2026-12-30T20:51:06Z'}
-      since: '2026-12-30T20:46:07Z'
+      progress: {advancedAt: '2027-01-04T08:56:08Z', measuredAt: '2027-01-04T08:56:08Z', timer: '2027-01-04T09:01:08Z'}
+      since: '2027-01-04T08:56:08Z'
       step: demo-0
       total: 3
 - apiVersion: v1
@@ -106,8 +81,8 @@ objects:
   metadata:
     name: demo-0-0
     namespace: default
-    creationTimestamp: '2026-12-30T20:45:32Z'
-    deletionTimestamp: '2026-12-30T20:51:06Z'
+    creationTimestamp: '2027-01-04T08:55:15Z'
+    deletionTimestamp: '2027-01-04T09:01:08Z'
     finalizers: [example.com/captured]
     labels: {cluster.nats.mikluko.io/cluster: demo, cluster.nats.mikluko.io/server: demo-0}
   spec: {nodeName: node-0, restartPolicy: Always}
@@ -119,7 +94,7 @@ objects:
   metadata:
     name: demo-1-0
     namespace: default
-    creationTimestamp: '2026-12-30T20:46:04Z'
+    creationTimestamp: '2027-01-04T08:56:04Z'
     labels: {cluster.nats.mikluko.io/cluster: demo, cluster.nats.mikluko.io/server: demo-1}
   spec: {nodeName: node-1, restartPolicy: Always}
   status:
@@ -130,7 +105,7 @@ objects:
   metadata:
     name: demo-2-0
     namespace: default
-    creationTimestamp: '2026-12-30T20:46:00Z'
+    creationTimestamp: '2027-01-04T08:55:58Z'
     labels: {cluster.nats.mikluko.io/cluster: demo, cluster.nats.mikluko.io/server: demo-2}
   spec: {nodeName: node-2, restartPolicy: Always}
   status:
