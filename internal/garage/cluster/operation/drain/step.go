@@ -153,7 +153,7 @@ func reportAbandoned(env step.Env, cluster *v1beta2.GarageCluster, old v1beta2.S
 	}
 
 	note := fmt.Sprintf("Drain abandoned: %s was deleted before its data was verified on the other nodes. "+
-		"If it still has a layout role, kubectl holdfast status shows how to remove that role within ten minutes.",
+		"If it still has a layout role, the status shows how to remove that role within ten minutes.",
 		old.GarageNodeName)
 	env.Events.Report(cluster, []events.Event{{Type: corev1.EventTypeWarning, Reason: "DrainAbandoned", Note: note}})
 	return step.Requeue(step.WhenActed, "the drain was abandoned")
