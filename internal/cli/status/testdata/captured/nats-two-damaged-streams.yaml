@@ -1,8 +1,8 @@
-capturedAt: '2026-12-30T20:46:21Z'
+capturedAt: '2027-01-04T09:17:47Z'
 objects:
 - apiVersion: cluster.nats.mikluko.io/v1beta1
   kind: NatsCluster
-  metadata: {name: demo, namespace: default, generation: 1, creationTimestamp: '2026-12-30T20:45:01Z'}
+  metadata: {name: demo, namespace: default, generation: 1, creationTimestamp: '2027-01-04T09:16:45Z'}
   spec:
     jetstream:
       volumeClaimTemplate:
@@ -10,96 +10,95 @@ objects:
           resources:
             requests: {storage: 20Gi}
     replicas: 3
-    version: 2.15.3
+    version: 2.15.4
   status:
     conditions:
     - {message: 3 of 3 servers ready, reason: AllServersReady, status: 'True', type: Ready}
-    - {message: every Raft group has a leader and every member is current, reason: AllGroupsCurrent, status: 'True', type: Settled}
+    - {message: every Raft group has a leader and every member is current, reason: AllGroupsCurrent, status: 'True',
+      type: Settled}
     - {message: All servers match the spec., reason: UpToDate, status: 'False', type: Progressing}
-    - {message: 'stream $G/orders: demo-0 has corrupt data in 2.blk (sequence 628); stream $G/payments: demo-0 has corrupt
-        data in 1.blk (sequence 210). Rebuild the damaged data on demo-0 from an intact replica: kubectl holdfast repair
-        demo/demo-0 -n default', reason: ReplicasRepaired, status: 'True', type: Stalled}
-    - {message: 'stream $G/orders: demo-0 has corrupt data in 2.blk (sequence 628); stream $G/payments: demo-0 has corrupt
-        data in 1.blk (sequence 210)', reason: MessagesMissing, status: 'False', type: ReplicasAgree}
-    config: {appliedBy: Restart, revision: 9d39978770}
+    - {message: 'stream $G/orders: demo-0 has corrupt data in 2.blk (sequence 628); stream $G/payments:
+        demo-0 has corrupt data in 2.blk (sequence 628). Rebuild the damaged data on demo-0 from an intact
+        replica: kubectl holdfast repair demo/demo-0 -n default', reason: ReplicasRepaired, status: 'True',
+      type: Stalled}
+    - {message: 'stream $G/orders: demo-0 has corrupt data in 2.blk (sequence 628); stream $G/payments:
+        demo-0 has corrupt data in 2.blk (sequence 628)', reason: MessagesMissing, status: 'False', type: ReplicasAgree}
     damagedStreams:
     - absent: 1
       account: $G
-      created: '2026-12-30T20:45:05.63667962Z'
+      created: '2027-01-04T09:16:59.571804218Z'
       damaged: [demo-0]
-      examination: 3c5c9fd2
-      id: 7e60982a
+      examination: 6b76fe08
+      examinedAt: '2027-01-04T09:17:40Z'
+      id: 487f62d9
       intact: [demo-1, demo-2]
-      intactProcesses: [NAWUKA66RZEETUCMMJW24F7HNNF5FFWQXQDW7ASCBBAR662BBSUWUCBG, NCPVBBTAV3XRNG7XMYDUDQ5NALJHQQXV3VNTEKJY7EBGG3RVI7MRR4QR]
+      intactProcesses: [NCRUDPQOXUG7JVSKAVMFIL5HKIYOJ25VLRSCRNAXPA23F5WMRJY23M2I, NBYXDFA7JRA4VYDP7ZI6MX2Q7ADN7G6ISUQL25K35KOQCNSE5KWMMML3]
       message: 'stream $G/orders: demo-0 has corrupt data in 2.blk (sequence 628)'
       reason: MessagesMissing
       scans:
-      - {corrupt: true, corruptBlocks: 1, damage: corrupt data in 2.blk (sequence 628), discards: 1, server: demo-0, unreadable: 1}
+      - {corrupt: true, corruptBlocks: 1, damage: corrupt data in 2.blk (sequence 628), discards: 1, lastSequence: 628,
+        server: demo-0, unreadable: 1}
       - {discards: 0, server: demo-1}
       - {discards: 0, server: demo-2}
       stream: orders
     - absent: 1
       account: $G
-      created: '2026-12-30T20:45:13.175069808Z'
+      created: '2027-01-04T09:17:06.087192302Z'
       damaged: [demo-0]
-      examination: 3c5c9fd2
-      id: dabaccab
+      examination: 6b76fe08
+      examinedAt: '2027-01-04T09:17:40Z'
+      id: e3ff971d
       intact: [demo-1, demo-2]
-      intactProcesses: [NAWUKA66RZEETUCMMJW24F7HNNF5FFWQXQDW7ASCBBAR662BBSUWUCBG, NCPVBBTAV3XRNG7XMYDUDQ5NALJHQQXV3VNTEKJY7EBGG3RVI7MRR4QR]
-      message: 'stream $G/payments: demo-0 has corrupt data in 1.blk (sequence 210)'
+      intactProcesses: [NCRUDPQOXUG7JVSKAVMFIL5HKIYOJ25VLRSCRNAXPA23F5WMRJY23M2I, NBYXDFA7JRA4VYDP7ZI6MX2Q7ADN7G6ISUQL25K35KOQCNSE5KWMMML3]
+      message: 'stream $G/payments: demo-0 has corrupt data in 2.blk (sequence 628)'
       reason: MessagesMissing
       scans:
-      - {corrupt: true, corruptBlocks: 1, damage: corrupt data in 1.blk (sequence 210), discards: 1, server: demo-0, unreadable: 1}
+      - {corrupt: true, corruptBlocks: 1, damage: corrupt data in 2.blk (sequence 628), discards: 1, lastSequence: 628,
+        server: demo-0, unreadable: 1}
       - {discards: 0, server: demo-1}
       - {discards: 0, server: demo-2}
       stream: payments
     endpoints: {client: 'nats://demo.default.svc:4222', monitor: 'http://demo-headless.default.svc:8222'}
     jetstream:
       limits: {maxFileStore: 19Gi, maxMemoryStore: 3Gi}
-      metaLeader: demo-0
+      metaLeader: demo-1
+      streamCount: 2
+      streams:
+      - {account: $G, bytes: 18034200, leader: demo-0, name: payments, replicas: 3}
+      - {account: $G, bytes: 18032400, leader: demo-0, name: orders, replicas: 3}
     observedGeneration: 1
     readyReplicas: 3
-    repair:
-      groups:
-      - account: $G
-        keep: [demo-1, demo-2]
-        messages: {lastSequence: 900}
-        raftGroup: S-R3F-n7f0LNKm
-        rebuild: [demo-0]
-        stream: orders
-      - account: $G
-        keep: [demo-1, demo-2]
-        messages: {lastSequence: 900}
-        raftGroup: S-R3F-QZDO45t0
-        rebuild: [demo-0]
-        stream: payments
-      server: demo-0
-      since: '2026-12-30T20:46:20Z'
     replicas: 3
     servers:
-    - {configRevision: 9d39978770, inventoryVolumeUID: 353944ae-8951-4bf5-b45e-dcae93de8def, name: demo-0, ready: true,
-      version: 2.15.3, volumeUID: 353944ae-8951-4bf5-b45e-dcae93de8def}
-    - {configRevision: 9d39978770, inventoryVolumeUID: f97421e4-74bc-4cd7-a47d-6a6862415eaa, name: demo-1, ready: true,
-      version: 2.15.3, volumeUID: f97421e4-74bc-4cd7-a47d-6a6862415eaa}
-    - {configRevision: 9d39978770, inventoryVolumeUID: 4058b8d7-c22a-457e-823f-113303590f80, name: demo-2, ready: true,
-      version: 2.15.3, volumeUID: 4058b8d7-c22a-457e-823f-113303590f80}
+    - name: demo-0
+      ready: true
+      storage: {limitBytes: 20401094656}
+      version: 2.15.4
+    - name: demo-1
+      ready: true
+      storage: {limitBytes: 20401094656}
+      version: 2.15.4
+    - name: demo-2
+      ready: true
+      storage: {limitBytes: 20401094656}
+      version: 2.15.4
     verification:
       members:
-      - {createdAt: '2026-12-30T20:45:02Z', message: stream $G/orders has corrupt data in 2.blk (sequence 628); stream
-          $G/payments has corrupt data in 1.blk (sequence 210), name: demo-0, result: Damaged, startedAt: '2026-12-30T20:45:51Z',
-        verifiedAt: '2026-12-30T20:45:58Z'}
-      - {createdAt: '2026-12-30T20:45:02Z', message: 'intact file streams: 2', name: demo-1, result: Verified, startedAt: '2026-12-30T20:46:00Z',
-        verifiedAt: '2026-12-30T20:46:05Z'}
-      - {createdAt: '2026-12-30T20:45:02Z', message: 'intact file streams: 2', name: demo-2, result: Verified, startedAt: '2026-12-30T20:46:07Z',
-        verifiedAt: '2026-12-30T20:46:12Z'}
-      request: '1'
-      requestedAt: '2026-12-30T20:45:49Z'
+      - {createdAt: '2027-01-04T09:16:48Z', message: stream $G/orders has corrupt data in 2.blk (sequence
+          628); stream $G/payments has corrupt data in 2.blk (sequence 628), name: demo-0, result: Damaged,
+        startedAt: '2027-01-04T09:17:26Z', verifiedAt: '2027-01-04T09:17:33Z'}
+      - {createdAt: '2027-01-04T09:16:49Z', message: 'intact file streams: 2', name: demo-1, result: Verified,
+        startedAt: '2027-01-04T09:17:26Z', verifiedAt: '2027-01-04T09:17:31Z'}
+      - {createdAt: '2027-01-04T09:16:51Z', message: 'intact file streams: 2', name: demo-2, result: Verified,
+        startedAt: '2027-01-04T09:17:26Z', verifiedAt: '2027-01-04T09:17:31Z'}
+      request: '2027-01-04T09:17:24.933224073Z'
+      requestedAt: '2027-01-04T09:17:25Z'
       result: Damaged
-      verifiedAt: '2026-12-30T20:45:58Z'
-    version: 2.15.3
+      verifiedAt: '2027-01-04T09:17:31Z'
+    version: 2.15.4
     waits:
     - cause: 'stream $G/orders: demo-0 has corrupt data in 2.blk (sequence 628)'
-      deadline: '2026-12-30T20:45:58Z'
+      deadline: '2027-01-04T09:17:46Z'
       gate: ReplicasRepaired
       members: [demo-0]
       needsUser: true
@@ -108,10 +107,10 @@ objects:
       - command: [kubectl, holdfast, repair, demo/demo-0, -n, default]
         description: Rebuild the damaged data on demo-0 from an intact replica
         discards: false
-      since: '2026-12-30T20:45:58Z'
+      since: '2027-01-04T09:17:46Z'
       step: stream $G/orders
-    - cause: 'stream $G/payments: demo-0 has corrupt data in 1.blk (sequence 210)'
-      deadline: '2026-12-30T20:45:58Z'
+    - cause: 'stream $G/payments: demo-0 has corrupt data in 2.blk (sequence 628)'
+      deadline: '2027-01-04T09:17:46Z'
       gate: ReplicasRepaired
       members: [demo-0]
       needsUser: true
@@ -120,14 +119,14 @@ objects:
       - command: [kubectl, holdfast, repair, demo/demo-0, -n, default]
         description: Rebuild the damaged data on demo-0 from an intact replica
         discards: false
-      since: '2026-12-30T20:45:58Z'
+      since: '2027-01-04T09:17:46Z'
       step: stream $G/payments
 - apiVersion: v1
   kind: Pod
   metadata:
     name: demo-0-0
     namespace: default
-    creationTimestamp: '2026-12-30T20:45:02Z'
+    creationTimestamp: '2027-01-04T09:16:48Z'
     labels: {cluster.nats.mikluko.io/cluster: demo, cluster.nats.mikluko.io/server: demo-0}
   spec: {nodeName: node-0, restartPolicy: Always}
   status:
@@ -138,7 +137,7 @@ objects:
   metadata:
     name: demo-1-0
     namespace: default
-    creationTimestamp: '2026-12-30T20:45:02Z'
+    creationTimestamp: '2027-01-04T09:16:49Z'
     labels: {cluster.nats.mikluko.io/cluster: demo, cluster.nats.mikluko.io/server: demo-1}
   spec: {nodeName: node-1, restartPolicy: Always}
   status:
@@ -149,7 +148,7 @@ objects:
   metadata:
     name: demo-2-0
     namespace: default
-    creationTimestamp: '2026-12-30T20:45:02Z'
+    creationTimestamp: '2027-01-04T09:16:50Z'
     labels: {cluster.nats.mikluko.io/cluster: demo, cluster.nats.mikluko.io/server: demo-2}
   spec: {nodeName: node-2, restartPolicy: Always}
   status:
