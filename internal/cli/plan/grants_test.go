@@ -18,7 +18,8 @@ import (
 func tenantObject(t *testing.T, kind, fields string) client.Object {
 	t.Helper()
 	manifest := &unstructured.Unstructured{}
-	if err := yaml.Unmarshal([]byte("{metadata: {namespace: tenant, name: a}, "+fields+"}"), &manifest.Object); err != nil {
+	text := "{metadata: {namespace: tenant, name: a}, " + fields + "}"
+	if err := yaml.Unmarshal([]byte(text), &manifest.Object); err != nil {
 		t.Fatal(err)
 	}
 	for _, known := range kube.Kinds() {
@@ -68,7 +69,8 @@ func TestReferenceToAnotherNamespaceNeedsAGrant(t *testing.T) {
 
 func TestFinishedRestoreNeedsNoGrant(t *testing.T) {
 	const kind = "HoldfastRestore"
-	restore := tenantObject(t, kind, "spec: {garage: [{clusterRef: {name: x, namespace: platform}}]}, status: {phase: Failed}")
+	restore := tenantObject(t, kind,
+		"spec: {garage: [{clusterRef: {name: x, namespace: platform}}]}, status: {phase: Failed}")
 
 	if steps := stepsAfterGrants(t, kind, restore); len(steps) > 0 {
 		t.Errorf("steps = %v, want none", steps)
