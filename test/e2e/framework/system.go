@@ -75,6 +75,11 @@ func NATS() System {
 	}
 }
 
+// NATSWithAllControllers returns NATS as "make up" installs it.
+func NATSWithAllControllers() System {
+	return NATS().With("jetstream").With("auth", "auth.systemConnection=default/auth-controller")
+}
+
 // With returns the system with another of its chart's controllers enabled, such as "jetstream". values are additional
 // "key=value" chart settings.
 func (s System) With(controller string, values ...string) System {

@@ -15,17 +15,13 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-var (
-	consoleBlock  = regexp.MustCompile("(?s)```console\n(.*?)```")
-	exportCommand = regexp.MustCompile(`(?m)^\s*export (\w+)=(.*)$`)
-)
+var exportCommand = regexp.MustCompile(`(?m)^\s*export (\w+)=(.*)$`)
 
 // TestGettingStarted runs "make up" and then every command of the getting started page. Nothing remains afterwards.
 func TestGettingStarted(t *testing.T) {
 	tier.FullOnly(t)
 	const name = "ARGS=--name=e2e-getting-started"
-	page, err := os.ReadFile("../../../docs/getting-started.md")
-	must.Succeed(t, err)
+	blocks := framework.ReadPage(t, "getting-started.md").Blocks("console")
 	t.Cleanup(func() { run(t, "make", "down", name) })
 
 	for _, export := range exportCommand.FindAllStringSubmatch(run(t, "make", "up", name), -1) {
@@ -35,13 +31,8 @@ func TestGettingStarted(t *testing.T) {
 		t.Fatal("make up printed no KUBECONFIG")
 	}
 
-	blocks := consoleBlock.FindAllStringSubmatch(string(page), -1)
-	if len(blocks) == 0 {
-		t.Fatal("the page has no commands")
-	}
-
 	for _, block := range blocks {
-		for line := range strings.Lines(block[1]) {
+		for line := range strings.Lines(block) {
 			// The reader stops watching when the change is complete.
 			line, watches := strings.CutSuffix(strings.TrimSpace(line), " --watch")
 			if watches {

@@ -141,12 +141,9 @@ func (r rehearsal) localize(document string) string {
 // followGuide runs the first block of commands in a section of the install guide that starts with the program.
 func (r rehearsal) followGuide(t *testing.T, heading, program string) {
 	t.Helper()
-	_, section, _ := strings.Cut(readFile(t, root, "docs/install.md"), "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-
-	for _, block := range consoleBlock.FindAllStringSubmatch(section, -1) {
-		if strings.HasPrefix(block[1], program+" ") {
-			run(t, "bash", "-e", "-c", r.localize(block[1]))
+	for _, block := range framework.ReadPage(t, "install.md").Section(heading).Blocks("console") {
+		if strings.HasPrefix(block, program+" ") {
+			run(t, "bash", "-e", "-c", r.localize(block))
 			return
 		}
 	}

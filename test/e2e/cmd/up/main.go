@@ -64,7 +64,7 @@ func run(config cluster.Config, system, build string, replace bool) error {
 		return fmt.Errorf("cluster %s is already running with KUBECONFIG=%s; to start over, first run: %s",
 			config.Name, existing.Kubeconfig(), down)
 	}
-	nats := framework.NATS().With("jetstream").With("auth", "auth.systemConnection=default/auth-controller")
+	nats := framework.NATSWithAllControllers()
 	garage := framework.GarageQuick()
 	if build == fromSource {
 		garage = framework.Garage()
