@@ -193,6 +193,7 @@ func (r *Request) declareLost(ctx context.Context, reader client.Reader, node *v
 		r.Danger += " Some data may exist only on this node, because " + why + "."
 	}
 	r.giveUp(node.Name, lost, "every acknowledged write has a replica on another node", render.ManagedPVCNames(node)...)
+	r.warnOfSameDisk(ctx, reader)
 
 	r.Done = func(c *status.Cluster) (bool, error) {
 		entry, isLost := observe.LostRecord(c.Object.(*v1beta2.GarageCluster), id)

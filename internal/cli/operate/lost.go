@@ -3,11 +3,13 @@ package operate
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 )
@@ -24,6 +26,26 @@ func (r *Request) giveUp(member string, lost loss.Loss, whyNothing string, pvcs 
 
 	r.Confirmation = Yes
 	r.NoLoss = whyNothing
+}
+
+// warnOfSameDisk adds a warning if a lost member's volumes are local to a Node that accepts new Pods. A provisioner
+// does not know that a disk has failed, and would put the new volumes on it. Call it after giveUp.
+func (r *Request) warnOfSameDisk(ctx context.Context, reader client.Reader) {
+	for _, name := range r.retained {
+		key := client.ObjectKey{Namespace: r.Cluster.Namespace, Name: name}
+		pvc, _ := fact.Object[corev1.PersistentVolumeClaim](ctx, reader, key).Get()
+		location, _ := localvolume.Locate(ctx, reader, pvc).Get()
+		if location.Node == "" {
+			continue
+		}
+
+		node, _ := fact.Object[corev1.Node](ctx, reader, client.ObjectKey{Name: location.Node}).Get()
+		if node != nil && !node.Spec.Unschedulable {
+			r.Danger = strings.TrimSpace(r.Danger + " The new volume can be created on Node " + node.Name +
+				" again. If its disk has failed, first mount a new one or cordon the Node.")
+			return
+		}
+	}
 }
 
 // retainVolumes keeps the PersistentVolumes of a lost member with the user's permissions, which the operator may lack.

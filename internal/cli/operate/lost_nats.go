@@ -33,6 +33,7 @@ func (r *Request) replaceLostServer(
 		"according to the meta leader, each file stream of "+server.Name+" has another replica. Any memory stream "+
 			"without one was lost when the server stopped.",
 		render.PVCName(server.Name))
+	r.warnOfSameDisk(ctx, reader)
 
 	gone, down := r.missingServers(ctx, reader)
 	why := render.WhyNotRemovable(cluster, server.Name)
