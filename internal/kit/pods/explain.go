@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -39,10 +40,21 @@ func NotReadyReason(pod *corev1.Pod) string {
 
 	for _, status := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		if problem := ContainerProblem(status); problem != "" {
-			return fmt.Sprintf("container %s, %s", status.Name, problem)
+			return fmt.Sprintf("container %s, %s%s", status.Name, problem, pullSecretHint(pod, status))
 		}
 	}
 	return ""
+}
+
+// pullSecretHint names the pull Secrets of a Pod that cannot pull the container's image. The chart's podDefaults name
+// them for all namespaces, and the kubelet's error does not say that one is missing.
+func pullSecretHint(pod *corev1.Pod, container corev1.ContainerStatus) string {
+	if !AwaitsImage(container) || len(pod.Spec.ImagePullSecrets) == 0 {
+		return ""
+	}
+
+	names := lists.Map(pod.Spec.ImagePullSecrets, func(secret corev1.LocalObjectReference) string { return secret.Name })
+	return fmt.Sprintf("; check that namespace %s has the pull Secret %s", pod.Namespace, msgfmt.Names(names))
 }
 
 // ContainerProblem is NotReadyReason for one container.

@@ -138,3 +138,20 @@ func TestContainer(t *testing.T) {
 		t.Error("got a status for a missing container or Pod")
 	}
 }
+
+func TestFailedPullNamesThePullSecret(t *testing.T) {
+	for reason, want := range map[string]string{
+		"ErrImagePull":     "container main, ImagePullBackOff; check that namespace shop has the pull Secret registry",
+		"CrashLoopBackOff": "container main, CrashLoopBackOff",
+	} {
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop"}}
+		pod.Spec.ImagePullSecrets = []corev1.LocalObjectReference{{Name: "registry"}}
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+			{Name: "main", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}}},
+		}
+
+		if got := pods.NotReadyReason(pod); got != want {
+			t.Errorf("NotReadyReason() = %q, want %q", got, want)
+		}
+	}
+}
