@@ -56,7 +56,6 @@ nav:
       - getting-started.md
       - practice.md
       - how-to/sizing.md
-      - install.md
       - production-checklist.md
       - guarantees.md
       - failures.md
@@ -65,9 +64,19 @@ nav:
       - benchmarks.md
       - Security: repository/SECURITY.md
       - Changelog: repository/CHANGELOG.md
+  - Ordinary tasks:
+      - Install from a clone: install.md
+      - Give an application a bucket and a key: how-to/garage-clients.md
+      - Give an application a NATS login and a stream: how-to/nats-clients.md
+      - Grow from one NATS server to three: how-to/nats-scale.md
+      - Grow from one Garage node to three: how-to/garage-replication-factor.md
+      - Expand a full volume: how-to/expand-volumes.md
+      - Replace a dead disk: how-to/replace-disk.md
+      - Reboot or upgrade every Node: how-to/node-maintenance.md
+      - Replace the disk of a Ceph OSD: how-to/rook-replace-osd.md
+      - Recover everything from backups: how-to/disaster-recovery.md
   - Garage:
       - Common tasks:
-          - how-to/garage-clients.md
           - how-to/garage-buckets.md
           - how-to/garage-ingress.md
           - how-to/garage-scale.md
@@ -94,12 +103,10 @@ nav:
       - Advanced:
           - how-to/garage-node-local-pools.md
           - how-to/garage-manual-nodes.md
-          - how-to/garage-replication-factor.md
           - how-to/garage-gateways.md
           - how-to/garage-federation.md
   - NATS:
       - Common tasks:
-          - how-to/nats-clients.md
           - how-to/jetstream.md
           - how-to/nats-auth.md
           - how-to/nats-tls.md
@@ -112,7 +119,6 @@ nav:
           - how-to/nats-repair.md
           - how-to/nats-verification.md
       - More tasks:
-          - how-to/nats-scale.md
           - how-to/nats-volumes.md
           - how-to/jetstream-change.md
           - how-to/jetstream-connections.md
@@ -141,14 +147,12 @@ nav:
           - how-to/nats-leaf-nodes.md
           - how-to/nats-supercluster.md
   - Rook:
-      - how-to/rook-replace-osd.md
       - how-to/rook-degraded.md
       - troubleshooting/rook.md
       - how-to/rook-shared-disk.md
   - Operations:
       - Common tasks:
           - how-to/kubectl-plugin.md
-          - how-to/node-maintenance.md
           - how-to/monitoring.md
           - how-to/preview-changes.md
           - how-to/delete.md
@@ -167,7 +171,6 @@ nav:
       - how-to/backups.md
       - how-to/backup-restore.md
       - how-to/disaster-preparation.md
-      - how-to/disaster-recovery.md
       - how-to/restore-volumes.md
       - troubleshooting/backup.md
       - how-to/backup-security.md

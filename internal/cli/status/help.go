@@ -20,7 +20,7 @@ const (
 // helpPages has the pages below docs for each kind of cluster, by gate or else by operation.
 var helpPages = map[string]map[string]string{
 	natscluster.KindNatsCluster: {
-		"StorageBelowLimit": "how-to/nats-volumes.md#expand-volumes",
+		"StorageBelowLimit": "how-to/expand-volumes.md#expand-the-volumes-of-nats",
 		"StorageWritable":   "troubleshooting/nats.md#a-server-cannot-write",
 		"StreamsCopied":     "troubleshooting/nats.md#a-copy-stands-still",
 		"Creation":          "troubleshooting/nats.md#a-new-cluster-gets-no-pods",
@@ -28,7 +28,7 @@ var helpPages = map[string]map[string]string{
 		"RollingRestart":    "troubleshooting/nats.md#a-rollout-is-stuck",
 		"Scaling":           "troubleshooting/nats.md#a-scale-down-or-replacement-is-stuck",
 		"Replacement":       "troubleshooting/nats.md#a-scale-down-or-replacement-is-stuck",
-		"Expansion":         "how-to/nats-volumes.md",
+		"Expansion":         "how-to/expand-volumes.md",
 		"Recovery":          "how-to/lost-node.md",
 		"Damage":            "how-to/nats-repair.md",
 		"Repair":            "how-to/nats-repair.md",
@@ -37,7 +37,7 @@ var helpPages = map[string]map[string]string{
 		topicOther:          "troubleshooting/nats.md",
 	},
 	v1beta2.KindGarageCluster: {
-		"StorageWritable": "how-to/garage-volumes.md#if-a-volume-is-already-full",
+		"StorageWritable": "how-to/expand-volumes.md#expand-the-volumes-of-garage",
 		"NoBlockErrors":   "troubleshooting/garage.md#blocks-keep-failing",
 		"NodesReady":      "troubleshooting/garage.md#a-node-is-down",
 		"Drain":           "how-to/garage-scale.md#remove-nodes",
@@ -45,7 +45,7 @@ var helpPages = map[string]map[string]string{
 		"LayoutChange":    "troubleshooting/garage.md#a-change-is-not-applied",
 		"RollingRestart":  "troubleshooting/garage.md#a-change-is-not-applied",
 		"PoolChange":      "how-to/garage-node-local-pools.md",
-		"VolumeExpansion": "how-to/garage-volumes.md#expand-volumes",
+		"VolumeExpansion": "how-to/expand-volumes.md#expand-the-volumes-of-garage",
 		"FactorMigration": "how-to/garage-replication-factor.md",
 		"Recovery":        "how-to/garage-recovery.md",
 		"Deletion":        "how-to/garage-delete.md",

@@ -39,7 +39,7 @@ var questions = map[string]string{
 	"rotate s3 access keys":                      "how-to/garage-keys",
 	"upgrading nats to a new version":            "how-to/nats-upgrade",
 	"add more garage nodes":                      "how-to/garage-scale",
-	"jetstream disk is full":                     "how-to/nats-volumes",
+	"jetstream disk is full":                     "how-to/expand-volumes",
 	"set up prometheus and grafana":              "how-to/monitoring",
 	"does it work with argocd":                   "how-to/gitops",
 	"moving from minio":                          "how-to/migrate-from-minio",

@@ -58,7 +58,7 @@ func TestFullNATSStoreIsTheHeadlineUntilItGrows(t *testing.T) {
 				Should(gomega.MatchError(gomega.ContainSubstring("10023")))
 			f.pokeNATS("full")
 			full := f.await("status demo", cli.ExitNo, "Full", "writes are refused", "its maxFileStore of 48Mi",
-				"Raise the volume size", "100% of 48.0 MiB", "nats-volumes.md#expand-volumes")
+				"Raise the volume size", "100% of 48.0 MiB", "expand-volumes.md#expand-the-volumes-of-nats")
 			f.Expect(full.String()).NotTo(gomega.MatchRegexp("Healthy|continues by itself"))
 
 			t.Log("The first remedy works.")
