@@ -3,6 +3,7 @@
 package garagetasks_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -17,9 +18,11 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
 )
 
@@ -79,19 +82,18 @@ func TestPoolMemberReturnsFromServiceWithAnEmptyDisk(t *testing.T) {
 	delete(others, member.Name)
 
 	f.Must(f.load.Mark(f.Context(), "service of a disk"))
-	f.kubectl("annotate", "garagecluster", "garage", v1beta2.AnnotationOutOfService+"=ssd/node-0")
-	f.kubectl("wait", "garagenode", "-l", v1beta2.LabelKubernetesNode+"=node-0", "--for=condition=OutOfService",
-		"--timeout=5m")
+	nextStep := f.followDiskGuide("If only the data directory is lost", "node-0")
+	nextStep()
 	f.Must(os.RemoveAll(f.hostDir("node-0", "data")))
-	f.prepareDisk("node-0", "data")
+	nextStep()
 	f.expectCheckNodeRefuses("node-1")
 	f.UntilWritesProgress(f.load)
 
-	f.kubectl("annotate", "garagecluster", "garage", v1beta2.AnnotationOutOfService+"-")
+	nextStep()
 	f.untilLogging(3*time.Minute, "the empty disk to be reported",
 		garageenv.HasReason(v1beta2.ConditionStorageRecoveryReady, v1beta2.ReasonDataVolumeLost))
-	f.kubectl("annotate", "garagenode", member.Name, v1beta2.AnnotationAcceptDataVolumeLoss+"="+member.Status.NodeID)
-	f.untilLogging(25*time.Minute, "the recovery to end", func(cluster *v1beta2.GarageCluster) (bool, string) {
+	nextStep()
+	f.untilLogging(time.Minute, "the recovery to end", func(cluster *v1beta2.GarageCluster) (bool, string) {
 		_, isRecovering := f.memberOn("node-0").Annotations[v1beta2.AnnotationAcceptDataVolumeLoss]
 		ready, state := garageenv.Ready(cluster)
 		return ready && !isRecovering, state
@@ -108,6 +110,61 @@ func TestPoolMemberReturnsFromServiceWithAnEmptyDisk(t *testing.T) {
 	delete(after, member.Name)
 	if !maps.Equal(others, after) {
 		t.Errorf("the Pods of the other members changed from %v to %v", others, after)
+	}
+}
+
+// TestPoolMemberIsReplacedAfterItsDiskDies removes both directories under a running member. A new member on the same
+// Node fetches every block.
+func TestPoolMemberIsReplacedAfterItsDiskDies(t *testing.T) {
+	const node = "node-0"
+	f := newFixture(t)
+	f.archiveAndStartLoad(f.createPool(node, "node-1", "node-2"))
+	lost := f.memberOn(node)
+	nextStep := f.followDiskGuide("If the metadata directory is lost", node)
+
+	f.Must(f.load.Mark(f.Context(), "a dead disk"))
+	disk := f.hostDir(node, "")
+	f.Must(os.Rename(disk, disk+".dead"))
+	nextStep()
+	f.untilLogging(3*time.Minute, "the member to be down", func(cluster *v1beta2.GarageCluster) (bool, string) {
+		return !ptr.Deref(f.memberOn(node).Status.Connected, false), garageenv.Summary(cluster)
+	})
+	nextStep()
+
+	// The operator releases the Node long before a person has swapped a disk.
+	f.Must(framework.Until(f.Context(), time.Minute, "the Node to be released", func(ctx context.Context) (bool, string) {
+		annotations, err := f.Kubectl(ctx, "get", "node", node, "-o=jsonpath={.metadata.annotations}")
+		return err == nil && !strings.Contains(annotations, f.Namespace), annotations
+	}))
+	nextStep()
+	nextStep()
+
+	f.expectNothingLost()
+	f.expectEveryBlock(node, "node-1")
+	if f.memberOn(node).Status.NodeID == lost.Status.NodeID {
+		t.Error("the new member has the ID of the lost one")
+	}
+}
+
+// followDiskGuide returns a function that runs the next block of commands in a section of the guide to a dead disk. The
+// commands for the Node itself run in its directory on the host.
+func (f *fixture) followDiskGuide(heading, node string) (nextStep func()) {
+	f.Helper()
+	commands := framework.ReadPage(f.T, "how-to/replace-disk.md").Section(heading).Commands()
+	placeholders := strings.NewReplacer("NODE", node, "MEMBER", f.memberOn(node).Name,
+		"storage.example.com/pool", f.Namespace, "/mnt/ssd/garage", f.hostDir(node, ""))
+	terminal := f.OpenTerminal()
+	terminal.Input = "y"
+	f.Cleanup(func() {
+		if len(commands) > 0 && !f.Failed() {
+			f.Errorf("the test has left out these commands of the guide: %q", commands)
+		}
+	})
+
+	return func() {
+		f.Helper()
+		terminal.Run(placeholders.Replace(commands[0]))
+		commands = commands[1:]
 	}
 }
 

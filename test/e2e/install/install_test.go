@@ -29,19 +29,39 @@ const (
 	identity = "-o=custom-columns=:metadata.name,:metadata.uid,:metadata.deletionTimestamp"
 )
 
-// TestInstall installs both operators with make deploy, and removes them. The operator images are not preloaded, so
-// the node has to pull them from the registry.
+// TestInstall follows the install guide with a private registry, and removes the operators again. Their images are not
+// preloaded, so each Node has to pull them, also the one that runs only servers.
 func TestInstall(t *testing.T) {
 	tier.FullOnly(t)
 	g := gomega.NewWithT(t)
 	registry := startRegistry(t)
-	env := startCluster(t, "e2e-install")
+	registry.faults.private.Store(true)
+	env := startClusterOf(t, "e2e-install", 2)
 	loadServers(t, env)
 	registry.serveInNodes(t, env.Cluster)
 
-	run(t, "make", "deploy", "REGISTRY="+registry.address, registry.login)
-	run(t, "kubectl", "apply", samples)
-	awaitSamples(t)
+	page := framework.ReadPage(t, "install.md")
+	values := filepath.Join(t.TempDir(), "values.yaml")
+	placeholders := strings.NewReplacer("registry.example.com", registry.address, "values.yaml", values,
+		"USER", publisher.Username, "PASSWORD", publisher.Password, "make deploy", "make deploy "+registry.login)
+	follow := func(heading string) {
+		for _, line := range page.Section(heading).Commands() {
+			run(t, "bash", "-ec", placeholders.Replace(line))
+		}
+	}
+
+	const build = "Build and install the operators"
+	must.Succeed(t, os.WriteFile(values, []byte(page.Section(build).Blocks("yaml")[0]), 0o600))
+	follow("Create the pull Secrets")
+	run(t, "kubectl", "cordon", "node-1")
+	follow(build)
+	run(t, "kubectl", "uncordon", "node-1")
+	follow("Check the installation")
+	withoutOperators := run(t, "kubectl", "get", "pods", "--field-selector=spec.nodeName=node-1")
+	g.Expect(withoutOperators).To(gomega.ContainSubstring("demo-"))
+
+	run(t, "kubectl", "delete", "natsstream/orders", "--timeout=5m")
+	run(t, "kubectl", "delete", "natsconnection/demo", "--timeout=5m")
 	pvcs := run(t, "kubectl", "get", "pvc", identity)
 
 	out, err := command(t, "make", "undeploy")

@@ -48,6 +48,8 @@ type faultyHandler struct {
 	next    http.Handler
 	refused atomic.Pointer[requestPattern]
 	writes  atomic.Int64
+	// private makes the registry require a login for reads too.
+	private atomic.Bool
 }
 
 type requestPattern struct{ method, partOfPath string }
@@ -72,7 +74,7 @@ func (r testRegistry) refuse(method, partOfPath string) {
 func startRegistry(t *testing.T) testRegistry {
 	t.Helper()
 	faults := &faultyHandler{next: registry.New(registry.Logger(log.New(io.Discard, "", 0)))}
-	server := startTLSServer(t, requireLoginToPush(faults))
+	server := startTLSServer(t, requireLogin(faults))
 	r := testRegistry{address: server.Listener.Addr().String(), server: server, faults: faults}
 
 	dir := t.TempDir()
@@ -109,12 +111,13 @@ func startTLSServer(t *testing.T, handler http.Handler) *httptest.Server {
 	return server
 }
 
-func requireLoginToPush(next http.Handler) http.Handler {
+func requireLogin(next *faultyHandler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		user, password, _ := request.BasicAuth()
 		isPublisher := user == publisher.Username && password == publisher.Password
 		isRead := request.Method == http.MethodGet || request.Method == http.MethodHead
-		if !isRead && !isPublisher {
+		isPublic := isRead && !next.private.Load()
+		if !isPublic && !isPublisher {
 			w.Header().Set("WWW-Authenticate", `Basic realm="test"`)
 			w.WriteHeader(http.StatusUnauthorized)
 			return

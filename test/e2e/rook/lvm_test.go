@@ -70,11 +70,13 @@ func (f fixture) expectLVMOSDReplaced(onNode func(string) string) {
 		f.Fatalf("Rook created %+v with the DB volume %q", osd, db)
 	}
 
-	replacement := f.replace(id, "OSDReplaceReadyForSwap")
+	follow := f.openGuide(id)
+	follow("Replace a disk", "Swap the disk now")
 	f.expectReserved(id)
 
 	onNode("pull " + oldDisk + "; insert data-new")
-	f.expectReplaced(replacement, id, before)
+	f.expectReplaced(f.env.Watch(id, f.Logf), id, before)
+	follow("Check the result", `"bluefs_dedicated_db": "1"`)
 	f.expectIdle(id)
 
 	f.reconcileRook()

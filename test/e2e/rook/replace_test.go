@@ -88,7 +88,8 @@ func (f fixture) cancelDuringDrain(id int) {
 
 func (f fixture) replaceHealthy(id int) {
 	before := f.state(id)
-	replacement := f.replace(id, "OSDReplaceReadyForSwap")
+	follow := f.openGuide(id)
+	follow("Replace a disk", "Swap the disk now")
 
 	// Without the controller, only the taint keeps Rook away from the blank disk.
 	f.kubectl("scale deployments --all --replicas=0 -n " + framework.Namespace)
@@ -99,7 +100,8 @@ func (f fixture) replaceHealthy(id int) {
 	f.expectReserved(id)
 
 	f.kubectl("scale deployments --all --replicas=1 -n " + framework.Namespace)
-	f.expectReplaced(replacement, id, before)
+	f.expectReplaced(f.env.Watch(id, f.Logf), id, before)
+	follow("Check the result", "OSDReplaceCompleted")
 
 	f.reconcileRook() // Rook must accept the rewritten Deployment
 }
@@ -126,6 +128,22 @@ func (f fixture) replace(id int, until string) *rookenv.Replacement {
 	must.Succeed(f, err)
 	must.Succeed(f, replacement.WaitFor(f.ctx, until))
 	return replacement
+}
+
+// openGuide returns a function that runs the commands of a section of the guide for an OSD. Their output must have the
+// text, wherever its lines are wrapped.
+func (f fixture) openGuide(id int) func(heading, text string) {
+	page := framework.ReadPage(f.T, "how-to/rook-replace-osd.md")
+	terminal := f.env.NewTerminal(f.ctx, f.T, rookenv.Namespace)
+	terminal.Input = fmt.Sprint("osd.", id)
+
+	return func(heading, text string) {
+		f.Helper()
+		output := terminal.Follow(page.Section(heading), "ID", fmt.Sprint(id), "deployment/rook-ceph-tools", "client")
+		if !strings.Contains(strings.Join(strings.Fields(output), " "), text) {
+			f.Errorf("the output of %q lacks %q", heading, text)
+		}
+	}
 }
 
 func (f fixture) reconcileRook() {

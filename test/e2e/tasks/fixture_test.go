@@ -126,13 +126,7 @@ func (f *fixture) follow(headings ...string) string {
 	f.Helper()
 	var outputs strings.Builder
 	for _, heading := range headings {
-		for _, command := range f.page.Section(heading).Commands() {
-			output, err := f.Try(f.localize(command))
-			if !strings.HasPrefix(command, "kubectl holdfast status") || strings.Contains(command, "\n") {
-				f.Must(err)
-			}
-			outputs.WriteString(output)
-		}
+		outputs.WriteString(f.Follow(f.page.Section(heading), f.replacements...))
 	}
 	return outputs.String()
 }

@@ -110,7 +110,12 @@ func (e *Env) Replace(ctx context.Context, id int, logf func(string, ...any)) (*
 		"annotate", "deployment", rookapi.DeploymentName(id), rookapi.AnnotationReplace + "=" + rookapi.Confirmation(id),
 	}
 	logf("kubectl %s", strings.Join(args, " "))
-	return &Replacement{env: e, id: id, logf: logf, seen: map[types.UID]bool{}}, e.Run(ctx, args...)
+	return e.Watch(id, logf), e.Run(ctx, args...)
+}
+
+// Watch follows a replacement that was requested in another way. logf receives the events.
+func (e *Env) Watch(id int, logf func(string, ...any)) *Replacement {
+	return &Replacement{env: e, id: id, logf: logf, seen: map[types.UID]bool{}}
 }
 
 // WaitFor waits for the Deployment's next event with the reason.
