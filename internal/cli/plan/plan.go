@@ -195,7 +195,7 @@ func (p Planner) predict(ctx context.Context, object *Object, accepted client.Ob
 		object.Steps = defaultSteps(*object)
 	}
 	object.Steps = append(object.Steps, p.previewAddresses(ctx, object, accepted)...)
-	object.Steps.Note(preview.Caution, p.describeIsolation(ctx, accepted))
+	object.Steps.Note(preview.Info, p.describeIsolation(ctx, accepted))
 	object.Steps.Note(preview.Caution, cautionOf(accepted))
 	p.commit.taken.add(object, accepted)
 	return nil

@@ -35,6 +35,9 @@ const (
 // Caution is no action of the operator. It names a consequence for clients, or for what the user may do next.
 const Caution Action = "Caution"
 
+// Info is no action either. It explains a fact that is not a reason for concern.
+const Info Action = "Info"
+
 // Actions that delay or prevent the change, or its prediction.
 const (
 	Keep     Action = "Keep"

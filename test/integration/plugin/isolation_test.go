@@ -84,6 +84,14 @@ func TestNatsClusterNeverWidensIsolation(t *testing.T) {
 	reported = f.await("status demo", 0, "do not separate tenants")
 	f.Expect(reported.String()).NotTo(gomega.ContainSubstring(closed[0]))
 	f.expect("audit demo --all", cli.ExitNo, "do not separate tenants")
+
+	t.Log("An edit that removes the peers opens nothing before the servers have it")
+	f.Must(f.apply(with("maintenance: {suspended: true}")))
+	f.await("status demo", cli.ExitNo, "then resume the cluster")
+	f.Delete("NetworkPolicy", "default-deny")
+	f.Eventually(func() []metav1.Condition { return env.Get(f, "demo", &natscluster.NatsCluster{}).Status.Conditions }).
+		ShouldNot(gomega.ContainElement(gomega.HaveField("Type", natscluster.ConditionAccessRestricted)))
+	f.Expect(f.openPorts()).To(gomega.BeEmpty())
 }
 
 func TestReadOnlySessionCannotChangeAStream(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
@@ -55,16 +56,12 @@ func networkPolicy(p plan) *networkingv1.NetworkPolicy {
 func IsolatedPolicy(
 	cluster *v1beta1.NatsCluster, rules []networkingv1.NetworkPolicyIngressRule, controllerNamespace string, mesh Mesh,
 ) *networkingv1.NetworkPolicy {
-	isClientPort := func(port networkingv1.NetworkPolicyPort) bool {
-		return ptr.Equal(port.Port, new(intstr.FromInt32(PortClient)))
-	}
-
 	var kept []networkingv1.NetworkPolicyIngressRule
 	for _, rule := range rules {
 		switch {
 		case len(rule.From) > 0:
 			kept = append(kept, rule)
-		case slices.ContainsFunc(rule.Ports, isClientPort):
+		case hasPort(rule.Ports, PortClient):
 			kept = append(kept, networkingv1.NetworkPolicyIngressRule{
 				Ports: append(policyPort(PortClient), mesh.tunnel()...),
 				From:  ownClients(controllerNamespace),
@@ -74,16 +71,35 @@ func IsolatedPolicy(
 	return policyWith(cluster, kept)
 }
 
-// ReopenedPolicy returns the cluster's NetworkPolicy with the rules, and with one that opens the listeners without
-// peers to everyone. The cluster must have such a listener.
+// ReopenedPolicy undoes IsolatedPolicy. It opens each listener for which neither the spec nor the rules list peers, and
+// returns nil if there is none. The rules count because the servers may not have the spec yet, or its logins.
 func ReopenedPolicy(
-	cluster *v1beta1.NatsCluster, rules []networkingv1.NetworkPolicyIngressRule, mesh Mesh,
+	cluster *v1beta1.NatsCluster, rules []networkingv1.NetworkPolicyIngressRule, controllerNamespace string, mesh Mesh,
 ) *networkingv1.NetworkPolicy {
-	open := listenerRules(plan{cluster: cluster, listeners: Listeners(cluster)})[0]
-	if len(cluster.Spec.ClientsFrom) == 0 {
-		open.Ports = append(open.Ports, mesh.tunnel()...)
+	unrestricted := listenerRules(plan{cluster: cluster, listeners: Listeners(cluster)})[0]
+	if len(unrestricted.From) > 0 {
+		return nil
 	}
-	return policyWith(cluster, append([]networkingv1.NetworkPolicyIngressRule{open}, rules...))
+
+	open := slices.DeleteFunc(unrestricted.Ports, func(port networkingv1.NetworkPolicyPort) bool {
+		return slices.ContainsFunc(rules, func(rule networkingv1.NetworkPolicyIngressRule) bool {
+			isOnlyOurs := equality.Semantic.DeepEqual(rule.From, ownClients(controllerNamespace))
+			return hasPort(rule.Ports, port.Port.IntVal) && !isOnlyOurs
+		})
+	})
+	if len(open) == 0 {
+		return nil
+	}
+	if hasPort(open, PortClient) {
+		open = append(open, mesh.tunnel()...)
+	}
+	return policyWith(cluster, append([]networkingv1.NetworkPolicyIngressRule{{Ports: open}}, rules...))
+}
+
+func hasPort(ports []networkingv1.NetworkPolicyPort, number int32) bool {
+	return slices.ContainsFunc(ports, func(port networkingv1.NetworkPolicyPort) bool {
+		return ptr.Equal(port.Port, new(intstr.FromInt32(number)))
+	})
 }
 
 func policyWith(

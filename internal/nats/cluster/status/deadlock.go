@@ -15,7 +15,7 @@ var gateElectable = wait.Gate{Name: "StreamsElectable", Patience: wait.Startup}
 // checkElectable blocks if a stream is deadlocked, whichever operation that holds up.
 func checkElectable(r Report) (w wait.Wait) {
 	closed := func(id settled.Group, server string, restart ...wait.Remedy) wait.Wait {
-		deletion := wait.Do(`If no restart ends this, follow "Read the files of a replica" in the repair guide. Then `+
+		deletion := wait.Do(`If nothing else ends this, follow "Read the files of a replica" in the repair guide. Then `+
 			"delete the stream as a user of its account, through kubectl port-forward if no Pod is ready",
 			"nats", "stream", "rm", "--", id.Stream).
 			Discarding(loss.Whole("the messages and consumers of stream", id.Stream))

@@ -99,8 +99,10 @@ func (r Result) Follow(
 		return nil
 	case r.IsIsolated() && isOpen:
 		return env.Apply(ctx, cluster, render.IsolatedPolicy(cluster, live.Spec.Ingress, controllerNamespace, mesh))
-	case !r.IsIsolated() && !isOpen && len(render.UnrestrictedListeners(cluster)) > 0:
-		return env.Apply(ctx, cluster, render.ReopenedPolicy(cluster, live.Spec.Ingress, mesh))
+	case !r.IsIsolated() && !isOpen:
+		if reopened := render.ReopenedPolicy(cluster, live.Spec.Ingress, controllerNamespace, mesh); reopened != nil {
+			return env.Apply(ctx, cluster, reopened)
+		}
 	}
 	return nil
 }
@@ -122,6 +124,9 @@ func (r Result) DescribeClosed(cluster *v1beta1.NatsCluster) string {
 		}
 		return "spec." + listener + ".from for the " + listener + " port"
 	})
+	if cluster.Spec.Maintenance.IsSuspended() {
+		fields = append(fields, "then resume the cluster")
+	}
 	return cause + ", so the cluster's own policy opens no listener to everyone. " +
 		"To admit peers that no other policy admits, set " + strings.Join(fields, ", and ") + "."
 }
