@@ -19,7 +19,7 @@ const (
 const (
 	// ReasonStopped (True) means that no Pod uses the member's disks.
 	ReasonStopped = "Stopped"
-	// ReasonStopPending (False) means that the member's Pod still exists.
+	// ReasonStopPending (False) means that a Pod can still use the member's disks.
 	ReasonStopPending = "StopPending"
 )
 

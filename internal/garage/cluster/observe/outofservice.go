@@ -1,13 +1,17 @@
 package observe
 
 import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 )
 
-// RequestsOutOfService reports whether the user wants the pool's member on the Kubernetes Node to be stopped. A request
-// that writes cannot survive counts for nothing, so that the member returns from its next restart.
+// RequestsOutOfService reports whether the user wants the pool's member on the Kubernetes Node to be stopped. It ignores
+// a request that would break the write quorum, so that the member returns from its next restart.
 func RequestsOutOfService(cluster *v1beta2.GarageCluster, pool, host string) bool {
 	return canSpareReplica(cluster) && namesOutOfService(cluster, pool, host)
 }
@@ -45,9 +49,22 @@ func (s Snapshot) OutOfServiceNode() string {
 	return s.NamedOutOfService()
 }
 
-// IsOutOfService reports whether the node is to be stopped, and no Pod can use its disks.
+// IsOutOfService reports whether the node is to be stopped, and its Garage cannot start.
 func (s Snapshot) IsOutOfService(node Node) bool {
 	return node.HasNoAdmittedPod() && s.OutOfServiceNode() == node.Name()
+}
+
+// WhyDisksInUse names what the operator itself runs on the node's disks beside Garage, or returns "".
+func (n Node) WhyDisksInUse() string {
+	if n.StoppedForRepair() {
+		return "the repair of its metadata database"
+	}
+	for _, pod := range slices.Concat(n.ScanPods, n.TaskPods, n.RepairPods, n.KeyPods, n.CheckPods, n.SamplePods) {
+		if pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed {
+			return "Pod " + pod.Name
+		}
+	}
+	return ""
 }
 
 // HasNoAdmittedPod reports whether the node has no Pod, or only one that waits at a scheduling gate.

@@ -31,12 +31,12 @@ func (r Report) outOfService(node observe.Node) []metav1.Condition {
 	const kind = v1beta1.ConditionOutOfService
 	snap := observe.Snapshot{Cluster: r.Cluster, Nodes: observe.Nodes{node}}
 	switch {
-	case snap.IsOutOfService(node):
+	case snap.IsOutOfService(node) && node.WhyDisksInUse() == "":
 		return []metav1.Condition{condition(kind, metav1.ConditionTrue, v1beta1.ReasonStopped,
 			"No Pod uses the member's disks. It starts again when the GarageCluster's annotation is removed.")}
 	case snap.NamedOutOfService() != "":
 		return []metav1.Condition{condition(kind, metav1.ConditionFalse, v1beta1.ReasonStopPending,
-			"The member's Pod still exists. See status.waits of the GarageCluster.")}
+			"A Pod can still use the member's disks. The status of the GarageCluster gives the cause.")}
 	}
 	return nil
 }

@@ -63,6 +63,8 @@ func WhyUnsupported(node observe.Node) string {
 type subject struct {
 	Input
 	node observe.Node
+	// unsupported explains why no repair can begin, or is "".
+	unsupported string
 	// task is the Pod of the current step, or nil.
 	task *corev1.Pod
 }
@@ -72,9 +74,13 @@ func examine(snap observe.Snapshot, node observe.Node, now time.Time) subject {
 	journal := node.GarageNode.Status.Repair
 	_, responds := snap.Processes.Verified(node).Get()
 	request := consent.Value(node.GarageNode, v1beta2.AnnotationRepairMetadata)
-	s := subject{node: node, Input: Input{
+	unsupported := WhyUnsupported(node)
+	if snap.OutOfServiceNode() == node.Name() {
+		unsupported = "it is out of service"
+	}
+	s := subject{node: node, unsupported: unsupported, Input: Input{
 		Step:             string(journal.Step),
-		Requested:        node.RepairRequest().Given() && WhyUnsupported(node) == "",
+		Requested:        node.RepairRequest().Given() && unsupported == "",
 		Lost:             snap.IsLost(node),
 		Crashing:         !responds && node.LastCrash() != nil,
 		Damaged:          isDamaged(snap, node),

@@ -77,10 +77,9 @@ func (s *subject) awaitRequest() wait.Wait {
 	request := s.node.RepairRequest()
 	name := s.node.Name()
 	value := consent.Value(request.On, request.Key)
-	unsupported := WhyUnsupported(s.node)
 	switch {
-	case unsupported != "":
-		return gateRequest.If(value != "", name+" cannot be repaired, because "+unsupported).
+	case s.unsupported != "":
+		return gateRequest.If(value != "", name+" cannot be repaired, because "+s.unsupported).
 			With(request.Withdraw("Remove the annotation"))
 	case s.Crashing && s.Damaged:
 		return gateDatabase.Closedf("The metadata database of %s is damaged (%s)", name, symptom(s.node)).With(s.remedy())

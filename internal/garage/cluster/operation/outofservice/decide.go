@@ -37,7 +37,7 @@ const (
 	Down
 	// Stopping means that the Pod is terminating.
 	Stopping
-	// Stopped means that no Pod can use the member's disks.
+	// Stopped means that no Pod can run the member's Garage.
 	Stopped
 )
 
@@ -53,6 +53,8 @@ type Input struct {
 	// Suspended, Busy and Unhealthy explain a suspension of the member, another operation, and a problem of the other
 	// nodes. Each may be "".
 	Suspended, Busy, Unhealthy string
+	// DiskUser names an operation or a Pod that uses the member's disks beside Garage, or is "".
+	DiskUser string
 	// Data has the storage nodes, which are unavailable unless their replicas are verified. Roles has all nodes.
 	Data, Roles redundancy.Group
 }
@@ -86,6 +88,9 @@ func (in Input) closedGates() []wait.Wait {
 		return wait.Closed(gateMember.Closedf("%.100q is not the POOL/NODE of a pool member", in.Request).With(in.Withdraw))
 	case in.checkQuorum().Blocks():
 		return wait.Closed(in.checkQuorum())
+	case in.State == Stopped && in.DiskUser != "":
+		return wait.Closed(layout.GateTurn.Closed("the disks of " + in.Member + " are still in use by " + in.DiskUser).
+			With(in.Withdraw))
 	case in.State == Stopped:
 		return wait.Closed(in.awaitReturn())
 	case in.State == Stopping:
@@ -141,7 +146,7 @@ func (in Input) checkReplicated() wait.Wait {
 // whyNotReplicated ignores the member's own replicas, because a failing disk is the usual reason to stop it.
 func (in Input) whyNotReplicated() string {
 	if behind := in.othersUnavailable(in.Data); len(behind) > 0 {
-		return msgfmt.Names(behind) + " may lack replicas (see condition FullyReplicated)"
+		return msgfmt.Names(behind) + " may lack replicas"
 	}
 	return in.Data.Unknown
 }

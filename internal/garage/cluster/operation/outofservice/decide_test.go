@@ -86,6 +86,12 @@ func TestDecide(t *testing.T) {
 			gates:  []wait.Gate{gateReturned},
 			cause:  "a is out of service. When its disks are ready",
 		},
+		"stopped during a repair of its database": {
+			state:  Stopped,
+			change: func(in *Input) { in.DiskUser = "Pod repair" },
+			gates:  []wait.Gate{layout.GateTurn},
+			cause:  "still in use by Pod repair",
+		},
 		"stopped while a peer is behind": {
 			state: Stopped, change: peerBehind, gates: []wait.Gate{gateReturned}, cause: "Keep its data, because b",
 		},

@@ -114,6 +114,7 @@ func buildInput(snap observe.Snapshot) Input {
 	in.Advisor = layout.NewAdvisor(snap)
 	in.Member = node.Name()
 	in.State = stateOf(snap, node)
+	in.DiskUser = node.WhyDisksInUse()
 	in.Suspended = node.WhySuspended()
 	in.Busy = arbiter.InProgress(snap).WhyCannotStart(arbiter.OutOfService)
 	in.Unhealthy = health.Why(append(health.Members(snap), health.RemoteMembers(snap)...), node.Name())
