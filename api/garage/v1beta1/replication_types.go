@@ -108,4 +108,8 @@ type NodeScrub struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=256
 	ReadError string `json:"readError,omitempty"`
+	// volumeFullAt is when Garage before 2.3, which keeps truncated blocks, was seen with a full volume. The operator
+	// starts a scrub once the volume has room, and clears this field when that scrub has completed.
+	// +optional
+	VolumeFullAt *metav1.Time `json:"volumeFullAt,omitempty"`
 }

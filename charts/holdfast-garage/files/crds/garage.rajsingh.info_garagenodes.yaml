@@ -2531,6 +2531,15 @@ spec:
                     format: int64
                     minimum: 1
                     type: integer
+                  volumeFullAt:
+                    description: |-
+                      volumeFullAt is when Garage before 2.3, which keeps truncated blocks, was seen with a full volume. The operator
+                      starts a scrub once the volume has room, and clears this field when that scrub has completed.
+                    format: date-time
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
+                    type: string
                 required:
                 - running
                 type: object

@@ -167,7 +167,7 @@ var resyncGates = []wait.Gate{
 // measured adds the reading of the nodes' workers to a wait for long work.
 func (r Report) measured(w wait.Wait) wait.Wait {
 	switch {
-	case w.Gate == drain.GateScrubbed:
+	case w.Gate == drain.GateScrubbed, w.Gate == drain.GateRescrubbed:
 		return r.Work.MeasureScrub(w)
 	case w.Gate.Patience != wait.Measured, w.Gate == drain.GateScanning: // a scan is not the work of Garage
 		return w

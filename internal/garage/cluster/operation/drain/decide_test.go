@@ -779,6 +779,21 @@ func TestPhasesBlock(t *testing.T) {
 			},
 			gate: GatePartitions,
 		},
+		"a destination was full": {
+			at:     end,
+			step:   PhaseFinalCheck,
+			change: func(d *driver) { d.w.Members[1].WasFull = true },
+			gate:   GateRoomForScrub,
+		},
+		"a destination that was full is scrubbing": {
+			at:   end,
+			step: PhaseFinalCheck,
+			change: func(d *driver) {
+				d.w.Members[1].WasFull = true
+				editState(&d.w, 1, func(s *MemberState) { s.Scrub.Running = true })
+			},
+			gate: GateRescrubbed,
+		},
 		"cluster unhealthy at the end": {
 			at:     end,
 			step:   PhaseFinalCheck,

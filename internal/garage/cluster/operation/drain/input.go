@@ -133,6 +133,8 @@ type Member struct {
 	Incarnation string
 	// Unfit explains why the node must not get a block repair now, or is "".
 	Unfit string
+	// WasFull reports whether the node may have truncated blocks, because no scrub has followed a full volume.
+	WasFull bool
 	// Serves reports whether the Pod is an endpoint of the S3 Service.
 	Serves bool
 	// RPCTimeout is the node's rpc_timeout_msec, or 0 if the operator does not set it.

@@ -185,6 +185,7 @@ func QueryMembers(
 			Remote:   node.Relayed && snap.Cluster.IsFederated(),
 			Relayed:  node.Relayed,
 			Unfit:    node.WhyUnfitForBlockRepair(),
+			WasFull:  node.GarageNode.Status.Scrub.VolumeFullAt != nil,
 		}
 		if !node.Unobserved() && !member.Remote {
 			member.RPCTimeout = snap.Plan.RPCTimeout()

@@ -42,8 +42,10 @@ type reading struct {
 type scrubWatch struct {
 	// unreadable is true once a scrub has failed to read a block, or if scrubs are disabled after such a failure.
 	unreadable bool
-	// rescrubbing is true once the scrub that can clear scrub.ReadError has started.
+	// rescrubbing is true once the scrub that can clear scrub.ReadError and scrub.VolumeFullAt has started.
 	rescrubbing bool
+	// truncates is true while a volume is full, and the node's Garage keeps the blocks that it could not write completely.
+	truncates bool
 }
 
 // read queries a new process at once, and any other when it is due.
@@ -70,6 +72,7 @@ func (n *member) read(
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 
+	n.trackFullVolume(process, env.Clock.Now())
 	api, err := env.Admin.Client(ctx, n.node)
 	if err == nil {
 		paused := isSuspended(snap) || n.node.IsSuspended()
@@ -157,6 +160,15 @@ func (n *member) readBlockErrors(
 	return nil
 }
 
+// trackFullVolume records that the node may have truncated blocks, which only a later scrub finds and replaces.
+func (n *member) trackFullVolume(process observe.Process, now time.Time) {
+	n.truncates = process.FullDisk() != "" && process.Info.HidesFailedWrites()
+	if n.truncates {
+		n.rescrubbing = false
+		n.scrub.VolumeFullAt = cmp.Or(n.scrub.VolumeFullAt, new(metav1.NewTime(now.Truncate(time.Second))))
+	}
+}
+
 // trackScrub records the state of the scrub, and reports whether one must start. A restart forgets a read error, and a
 // resumed scrub skips that block, so only a whole new scrub clears the error.
 func (n *member) trackScrub(reported adminapi.Scrub) bool {
@@ -170,12 +182,14 @@ func (n *member) trackScrub(reported adminapi.Scrub) bool {
 		n.scrub.ReadError = msgfmt.Truncate(cmp.Or(n.scrub.ReadError, reported.ReadError.Message), maxReadError)
 	case n.rescrubbing && !n.unreadable && !before.Equal(n.scrub.CompletedAt):
 		n.scrub.ReadError = ""
+		n.scrub.VolumeFullAt = nil
 	}
 
 	if n.hasReadError() && !reported.Enabled {
 		n.unreadable = true
 	}
-	return n.hasReadError() && !n.unreadable && !reported.Running
+	mayHaveTruncated := n.scrub.VolumeFullAt != nil && reported.Enabled
+	return (n.hasReadError() || mayHaveTruncated) && !n.unreadable && !n.truncates && !reported.Running
 }
 
 // scrubStatus derives the findings of the last scrub from Garage's running total.

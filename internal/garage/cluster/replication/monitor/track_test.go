@@ -398,6 +398,35 @@ func TestNodeIsSampledIfItsPeersStayDown(t *testing.T) {
 	}
 }
 
+func TestGarageThatKeepsTruncatedBlocksIsScrubbedOnceItHasRoom(t *testing.T) {
+	g := gomega.NewWithT(t)
+	n := newFixture(3).members[0]
+	const total = 10 << 30
+	startsScrub := func(version string, available uint64, completedAt int64) bool {
+		n.trackFullVolume(observe.Process{Info: adminapi.NodeInfo{
+			Version: adminapi.ParseVersion(version),
+			Data:    fact.Known(adminapi.Space{Available: available, Total: total}),
+		}}, time.Now())
+		n.rescrubbing = n.trackScrub(adminapi.Scrub{Enabled: true, CompletedAt: time.Unix(completedAt, 0)})
+		return n.rescrubbing
+	}
+
+	g.Expect(startsScrub("v2.3.0", 0, 1)).To(gomega.BeFalse())
+	g.Expect(startsScrub("v2.2.0", total, 1)).To(gomega.BeFalse())
+	g.Expect(n.scrub.VolumeFullAt).To(gomega.BeNil())
+
+	g.Expect(startsScrub("v2.2.0", 0, 1)).To(gomega.BeFalse(), "while the volume is full")
+	g.Expect(startsScrub("v2.2.0", total, 1)).To(gomega.BeTrue())
+
+	g.Expect(startsScrub("v2.2.0", 0, 2)).To(gomega.BeFalse(), "it filled again during the scrub")
+	g.Expect(n.scrub.VolumeFullAt).NotTo(gomega.BeNil())
+
+	n.scrubWatch = scrubWatch{} // as after an upgrade, or for a new leader
+	g.Expect(startsScrub("v2.3.0", total, 2)).To(gomega.BeTrue())
+	g.Expect(startsScrub("v2.3.0", total, 3)).To(gomega.BeFalse())
+	g.Expect(n.scrub.VolumeFullAt).To(gomega.BeNil())
+}
+
 func TestOnlyAWholeNewScrubClearsAReadError(t *testing.T) {
 	g := gomega.NewWithT(t)
 	f := newFixture(3)
