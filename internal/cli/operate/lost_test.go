@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -49,7 +50,8 @@ func TestLostMemberWarnsThatItsNewVolumeCanBeOnTheSameDisk(t *testing.T) {
 
 			garageNode := &garagev1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "q-1"}}
 			garageNode.Status.NodeID = "id"
-			garageNode.Spec.Storage = &garagev1beta1.NodeStorage{}
+			garageNode.Spec.Storage = &garagev1beta1.NodeStorage{Data: &garagev1beta1.NodeVolume{}}
+			garageNode.Spec.Storage.Data.Size = new(resource.MustParse("1Gi"))
 			member := &Request{Cluster: &status.Cluster{Object: &v1beta2.GarageCluster{}}}
 			if _, err := member.declareLost(t.Context(), api, garageNode); err != nil {
 				t.Fatal(err)

@@ -118,7 +118,7 @@ func TestFullGarageNodesSayWhetherWritesSucceed(t *testing.T) {
 
 	expectStatus(t, "garage", full("garage-0"), "Full", "can read and write, but new data gets no replica on garage-0")
 	expectStatus(t, "garage", full("garage-0", "garage-1"), "Full", "writes are refused by garage-0, garage-1",
-		"#if-a-volume-is-already-full")
+		"#expand-the-volumes-of-garage")
 }
 
 func TestSingleGarageNodeLacksNoReplica(t *testing.T) {

@@ -62,7 +62,9 @@ func TestFullNATSStoreIsTheHeadlineUntilItGrows(t *testing.T) {
 			f.Expect(full.String()).NotTo(gomega.MatchRegexp("Healthy|continues by itself"))
 
 			t.Log("The first remedy works.")
-			f.Must(f.apply(strings.Replace(small, "64Mi", "128Mi", 1)))
+			larger := strings.Replace(small, "64Mi", "128Mi", 1)
+			f.expect("plan --server-side --field-manager user -f "+f.file(larger), 0, "of the PVCs grow in place")
+			f.Must(f.apply(larger))
 			f.await("status demo", 0, "Healthy", "of 96.0 MiB")
 			f.Eventually(publish).WithArguments("orders").Should(gomega.Succeed())
 		})
