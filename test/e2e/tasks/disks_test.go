@@ -17,6 +17,8 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
+const nodeOfDeadDisk = "node-1"
+
 // NATS fills up and refuses writes. Garage does not, because the local cluster enforces no size of a volume.
 func TestGuideExpandsFullVolumes(t *testing.T) {
 	f := start(t, "how-to/expand-volumes.md")
@@ -62,13 +64,12 @@ func TestGuideExpandsFullVolumes(t *testing.T) {
 // The disk dies under the running servers of both systems, and the reader mounts a new one in the same Node. Package
 // garagetasks follows the page's steps for a pool.
 func TestGuideReplacesADeadDisk(t *testing.T) {
-	const node = "node-1"
 	f := startAlone(t, "how-to/replace-disk.md")
 	f.createSampleClusters()
 	data := f.newArchive()
-	server := f.memberOnNode(node, natscluster.LabelServer)
-	member := f.memberOnNode(node, v1beta2.LabelNode)
-	f.replace("NODE", node, "SERVER", server, "MEMBER", member)
+	server := f.memberOnDeadDisk(natscluster.LabelServer)
+	member := f.memberOnDeadDisk(v1beta2.LabelNode)
+	f.replace("NODE", nodeOfDeadDisk, "SERVER", server, "MEMBER", member)
 
 	for _, pvc := range []string{"data-" + server + "-0", "data-" + member + "-0", "metadata-" + member + "-0"} {
 		f.destroyVolume(pvc)
@@ -84,7 +85,7 @@ func TestGuideReplacesADeadDisk(t *testing.T) {
 			prompt, _ := f.Try("kubectl holdfast replace --lost " + lost)
 			return strings.Join(strings.Fields(prompt), " ")
 		}, 5*time.Minute, 10*time.Second).Should(gomega.And(
-			gomega.ContainSubstring("Only there nothing"), gomega.ContainSubstring("on Node "+node+" again")))
+			gomega.ContainSubstring("Only there nothing"), gomega.ContainSubstring("on Node "+nodeOfDeadDisk+" again")))
 	}
 	f.Input = "y"
 	f.Expect(f.follow("Replace the members")).To(gomega.And(
@@ -93,8 +94,8 @@ func TestGuideReplacesADeadDisk(t *testing.T) {
 
 	data.expectIntact()
 	f.Expect(f.Run("kubectl get pv")).To(gomega.MatchRegexp("Released +%s/data-%s-0", f.Namespace, member))
-	f.Expect(f.memberOnNode(node, natscluster.LabelServer)).To(gomega.Equal(server))
-	f.Expect(f.memberOnNode(node, v1beta2.LabelNode)).To(gomega.Equal(member))
+	f.Expect(f.memberOnDeadDisk(natscluster.LabelServer)).To(gomega.Equal(server))
+	f.Expect(f.memberOnDeadDisk(v1beta2.LabelNode)).To(gomega.Equal(member))
 
 	f.Log("Only the new members can complete a quorum")
 	f.Run("kubectl cordon node-2; kubectl delete pod --field-selector spec.nodeName=node-2")
@@ -103,10 +104,10 @@ func TestGuideReplacesADeadDisk(t *testing.T) {
 	f.Run("kubectl uncordon node-2")
 }
 
-// memberOnNode returns the name of the only server on the Node that has the label.
-func (f *fixture) memberOnNode(node, label string) string {
+// memberOnDeadDisk returns the name of the only server on nodeOfDeadDisk that has the label.
+func (f *fixture) memberOnDeadDisk(label string) string {
 	f.Helper()
-	pods := strings.Fields(f.Run("kubectl get pods -o name --field-selector spec.nodeName=" + node +
+	pods := strings.Fields(f.Run("kubectl get pods -o name --field-selector spec.nodeName=" + nodeOfDeadDisk +
 		" -l apps.kubernetes.io/pod-index," + label))
 	f.Expect(pods).To(gomega.HaveLen(1))
 	return strings.TrimSuffix(strings.TrimPrefix(pods[0], "pod/"), "-0")
