@@ -58,11 +58,13 @@ func TestFullNATSStoreIsTheHeadlineUntilItGrows(t *testing.T) {
 				Should(gomega.MatchError(gomega.ContainSubstring("10023")))
 			f.pokeNATS("full")
 			full := f.await("status demo", cli.ExitNo, "Full", "writes are refused", "its maxFileStore of 48Mi",
-				"Raise the volume size", "100% of 48.0 MiB", "nats-volumes.md#expand-volumes")
+				"Raise the volume size", "100% of 48.0 MiB", "expand-volumes.md#expand-the-volumes-of-nats")
 			f.Expect(full.String()).NotTo(gomega.MatchRegexp("Healthy|continues by itself"))
 
 			t.Log("The first remedy works.")
-			f.Must(f.apply(strings.Replace(small, "64Mi", "128Mi", 1)))
+			larger := strings.Replace(small, "64Mi", "128Mi", 1)
+			f.expect("plan --server-side --field-manager user -f "+f.file(larger), 0, "of the PVCs grow in place")
+			f.Must(f.apply(larger))
 			f.await("status demo", 0, "Healthy", "of 96.0 MiB")
 			f.Eventually(publish).WithArguments("orders").Should(gomega.Succeed())
 		})
