@@ -213,7 +213,7 @@ linters:
       # These optional structs are pointers because their presence has meaning.
       - path: ^api/
         linters: [kubeapilinter]
-        text: field (NatsClusterSpec\.(TLS|Auth|Gateway)|\w+\.CertManager|Auth\.SystemCredentials|JetStream\.Encryption|NatsClusterStatus\.(Rollout|JetStream)|RolloutStatus\.Gate) does not allow the zero value
+        text: field (NatsClusterSpec\.(TLS|Auth|Gateway)|Permissions\.JetStream|\w+\.CertManager|Auth\.SystemCredentials|JetStream\.Encryption|NatsClusterStatus\.(Rollout|JetStream)|RolloutStatus\.Gate) does not allow the zero value
       # The linter does not see the validation of upstream Kubernetes types.
       - path: ^api/
         linters: [kubeapilinter]

@@ -160,12 +160,155 @@ spec:
                 description: permissions restricts subjects. By default, the user
                   can use every subject in the account. Mutable.
                 properties:
+                  jetstream:
+                    description: |-
+                      jetstream gives access to streams and buckets by name. The user can then use only those, and the subjects that
+                      publish and subscribe allow. Their deny lists override it.
+                    properties:
+                      domain:
+                        description: |-
+                          domain is the JetStream domain that the client selects, such as a hub's domain for the client of a leaf node. The
+                          access also applies to the same names on the server that the client connects to.
+                        maxLength: 63
+                        minLength: 1
+                        pattern: ^[A-Za-z0-9_-]+$
+                        type: string
+                      inboxPrefix:
+                        description: |-
+                          inboxPrefix is the prefix of the subjects on which the client receives replies and messages, such as
+                          `_INBOX_billing`. Set the same prefix in the client. `_INBOX` is the default of every client, and lets the user read
+                          what is sent to the other clients that use it.
+                        maxLength: 128
+                        minLength: 6
+                        pattern: ^_INBOX[A-Za-z0-9_-]*(\.[A-Za-z0-9_-]+)*$
+                        type: string
+                      keyValueBuckets:
+                        description: keyValueBuckets lists the key-value buckets that
+                          the user can use.
+                        items:
+                          description: BucketAccess is the access to one key-value
+                            bucket or object store.
+                          properties:
+                            access:
+                              description: access is Read to get, list and watch entries,
+                                or ReadWrite to also put and delete them.
+                              enum:
+                              - Read
+                              - ReadWrite
+                              type: string
+                            name:
+                              description: name is the bucket's name on the server,
+                                without the prefix KV_ or OBJ_ of its stream.
+                              maxLength: 251
+                              minLength: 1
+                              pattern: ^[A-Za-z0-9_-]+$
+                              type: string
+                          required:
+                          - access
+                          - name
+                          type: object
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                      objectStores:
+                        description: |-
+                          objectStores lists the object stores that the user can use. ReadWrite includes purging the store, which is how
+                          clients delete an object.
+                        items:
+                          description: BucketAccess is the access to one key-value
+                            bucket or object store.
+                          properties:
+                            access:
+                              description: access is Read to get, list and watch entries,
+                                or ReadWrite to also put and delete them.
+                              enum:
+                              - Read
+                              - ReadWrite
+                              type: string
+                            name:
+                              description: name is the bucket's name on the server,
+                                without the prefix KV_ or OBJ_ of its stream.
+                              maxLength: 251
+                              minLength: 1
+                              pattern: ^[A-Za-z0-9_-]+$
+                              type: string
+                          required:
+                          - access
+                          - name
+                          type: object
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                      streams:
+                        description: streams lists the streams that the user can look
+                          up, publish to or read from.
+                        items:
+                          description: StreamAccess is the access to one stream. It
+                            always includes reading the stream's configuration and
+                            state.
+                          properties:
+                            consumers:
+                              description: |-
+                                consumers lists the consumers from which the user can fetch and acknowledge messages. For a push consumer, also
+                                allow subscribing to its deliver subject.
+                              items:
+                                description: JetStreamName is the name of a stream
+                                  or consumer. It has no wildcard, dot, slash, brace
+                                  or white space.
+                                maxLength: 255
+                                minLength: 1
+                                pattern: ^[^\s.*>/\\{}]+$
+                                type: string
+                              maxItems: 64
+                              type: array
+                              x-kubernetes-list-type: set
+                            createConsumers:
+                              description: |-
+                                createConsumers lets the user read the whole stream with consumers of its own. The user can then also use, change
+                                and delete the stream's other consumers. Defaults to false.
+                              type: boolean
+                            name:
+                              description: name is the stream's name on the server.
+                              maxLength: 255
+                              minLength: 1
+                              pattern: ^[^\s.*>/\\{}]+$
+                              type: string
+                            publish:
+                              description: publish lists the subjects that the user
+                                can publish to. They are not compared with the stream's
+                                subjects.
+                              items:
+                                description: |-
+                                  StreamSubject is a subject of a stream. It can contain wildcards, but cannot start with one or with $, because it
+                                  could then match the JetStream API.
+                                maxLength: 256
+                                minLength: 1
+                                pattern: ^[^\s.*>$][^\s.*>]*(\.(\*|[^\s.*>]+))*(\.>)?$
+                                type: string
+                              maxItems: 64
+                              type: array
+                              x-kubernetes-list-type: set
+                          required:
+                          - name
+                          type: object
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                    required:
+                    - inboxPrefix
+                    type: object
                   publish:
                     description: publish restricts publishing.
                     properties:
                       allow:
-                        description: allow lists the allowed subjects. If it is empty,
-                          all subjects are allowed.
+                        description: allow lists the allowed subjects. If it is empty
+                          and jetstream is unset, all subjects are allowed.
                         items:
                           maxLength: 256
                           minLength: 1
@@ -189,8 +332,8 @@ spec:
                       requests needs its inbox, usually `_INBOX.>`.
                     properties:
                       allow:
-                        description: allow lists the allowed subjects. If it is empty,
-                          all subjects are allowed.
+                        description: allow lists the allowed subjects. If it is empty
+                          and jetstream is unset, all subjects are allowed.
                         items:
                           maxLength: 256
                           minLength: 1

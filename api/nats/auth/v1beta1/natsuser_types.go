@@ -114,6 +114,10 @@ func (s NatsUserSpec) IsBearer() bool {
 
 // Permissions restricts the subjects of a user.
 type Permissions struct {
+	// jetstream gives access to streams and buckets by name. The user can then use only those, and the subjects that
+	// publish and subscribe allow. Their deny lists override it.
+	// +optional
+	JetStream *natsv1beta1.JetStreamAccess `json:"jetstream,omitempty"`
 	// publish restricts publishing.
 	// +optional
 	Publish *SubjectPermission `json:"publish,omitempty"`
@@ -124,7 +128,7 @@ type Permissions struct {
 
 // SubjectPermission lists subjects, which can contain wildcards.
 type SubjectPermission struct {
-	// allow lists the allowed subjects. If it is empty, all subjects are allowed.
+	// allow lists the allowed subjects. If it is empty and jetstream is unset, all subjects are allowed.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=256

@@ -182,6 +182,10 @@ type ConnectionType string
 
 // Permissions restricts the subjects of a user.
 type Permissions struct {
+	// jetstream gives access to streams and buckets by name. The user can then use only those, and the subjects that
+	// publish and subscribe allow. Their deny lists override it.
+	// +optional
+	JetStream *natsv1beta1.JetStreamAccess `json:"jetstream,omitempty"`
 	// publish restricts publishing.
 	// +optional
 	Publish *SubjectPermission `json:"publish,omitempty"`
@@ -189,14 +193,14 @@ type Permissions struct {
 	// +optional
 	Subscribe *SubjectPermission `json:"subscribe,omitempty"`
 	// allowResponses lets the user reply once to each request that it receives. It can then publish only those replies
-	// and the subjects in publish.allow.
+	// and what publish.allow and jetstream allow.
 	// +optional
 	AllowResponses *bool `json:"allowResponses,omitempty"`
 }
 
 // SubjectPermission allows and denies subjects.
 type SubjectPermission struct {
-	// allow lists the allowed subjects. If it is unset, all subjects are allowed.
+	// allow lists the allowed subjects. If it and jetstream are unset, all subjects are allowed.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1

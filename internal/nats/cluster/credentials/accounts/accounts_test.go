@@ -57,6 +57,7 @@ func TestValidate(t *testing.T) {
 		`{name: A, exports: [{type: Stream, subject: "*.a"}, {type: Stream, subject: a.>}]}`: "overlapping",
 		`{name: A, users: [{name: u}]}, {name: B, users: [{name: u}]}`:                       "two accounts",
 		`{name: A, users: [{name: u, anonymous: true}, {name: v, anonymous: true}]}`:         "both anonymous",
+		`{name: A, users: [{name: u, permissions: {jetstream: {inboxPrefix: "*"}}}]}`:        "user u: permissions.jetstream",
 		`{name: $SYS, jetstream: {}}`:                                                        "system account",
 		`{name: A, jetstream: {maxFileStore: -1}}`:                                           "storage limit",
 	} {

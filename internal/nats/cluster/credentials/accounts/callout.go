@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nkeys"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
@@ -94,17 +95,15 @@ func validateCallout(cluster v1beta1.NatsClusterSpec) error {
 
 // canServe reports whether the permissions let a user receive callout requests and respond to them.
 func canServe(p v1beta1.Permissions) bool {
-	allows := func(rule *v1beta1.SubjectPermission, subject v1beta1.Subject) bool {
-		if rule == nil {
-			return true
-		}
-		matches := func(pattern v1beta1.Subject) bool { return wildcard.Covers(pattern, subject) }
+	allows := func(rule jwt.Permission, subject string) bool {
+		matches := func(pattern string) bool { return wildcard.Covers(pattern, subject) }
 		allowed := len(rule.Allow) == 0 || slices.ContainsFunc(rule.Allow, matches)
 		return allowed && !slices.ContainsFunc(rule.Deny, matches)
 	}
 
-	canRespond := ptr.Deref(p.AllowResponses, false) || allows(p.Publish, calloutReply)
-	return allows(p.Subscribe, calloutSubject) && canRespond
+	subjects, _ := subjectsOf(p) // validateUsers reports the error
+	canRespond := ptr.Deref(p.AllowResponses, false) || allows(subjects.Pub, calloutReply)
+	return allows(subjects.Sub, calloutSubject) && canRespond
 }
 
 // exposesRequests reports whether the account's messages can be read without a permission to subscribe to them.

@@ -9,15 +9,18 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nats-io/jwt/v2"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/jsaccess"
 )
 
 type object = map[string]any
@@ -221,11 +224,8 @@ func (f file) users(specs []v1beta1.StaticUser) []any {
 
 func permissions(spec v1beta1.Permissions) object {
 	out := object{"allow_responses": ptr.Deref(spec.AllowResponses, false)}
-	both := map[string]*v1beta1.SubjectPermission{"publish": spec.Publish, "subscribe": spec.Subscribe}
-	for key, subjects := range both {
-		if subjects == nil {
-			continue
-		}
+	all, _ := subjectsOf(spec) // they were validated
+	for key, subjects := range map[string]jwt.Permission{"publish": all.Pub, "subscribe": all.Sub} {
 		entry := object{}
 		if len(subjects.Allow) > 0 {
 			entry["allow"] = subjects.Allow
@@ -233,9 +233,25 @@ func permissions(spec v1beta1.Permissions) object {
 		if len(subjects.Deny) > 0 {
 			entry["deny"] = subjects.Deny
 		}
-		out[key] = entry
+		if len(entry) > 0 {
+			out[key] = entry
+		}
 	}
 	return out
+}
+
+// subjectsOf returns the listed subjects, and those of the declared streams and buckets. After an error, they deny
+// everything.
+func subjectsOf(spec v1beta1.Permissions) (jwt.Permissions, error) {
+	return jsaccess.Extend(jwt.Permissions{Pub: listed(spec.Publish), Sub: listed(spec.Subscribe)}, spec.JetStream)
+}
+
+func listed(spec *v1beta1.SubjectPermission) jwt.Permission {
+	if spec == nil {
+		return jwt.Permission{}
+	}
+	text := func(subject v1beta1.Subject) string { return string(subject) }
+	return jwt.Permission{Allow: lists.Map(spec.Allow, text), Deny: lists.Map(spec.Deny, text)}
 }
 
 // appendSettings writes nats-server's own syntax, because its parser does not understand all escapes of JSON.

@@ -93,6 +93,10 @@ func validateUsers(users []v1beta1.StaticUser) error {
 			return fmt.Errorf("user %s is in two accounts; rename one", user.Name)
 		}
 
+		if _, err := subjectsOf(ptr.Deref(user.Permissions, v1beta1.Permissions{})); err != nil {
+			return fmt.Errorf("user %s: %w", user.Name, err)
+		}
+
 		login := cmp.Or(user.Certificate, user.Name)
 		if other, taken := logins[login]; taken {
 			return fmt.Errorf("users %s and %s both log in as %s; change one", other, user.Name, login)

@@ -25,7 +25,11 @@ func buildRoles(specs []v1beta1.Role) (Roles, error) {
 	for _, spec := range specs {
 		var user jwt.UserClaims
 		user.NatsLimits = jwt.NewUserScope().Template.NatsLimits
-		setAccess(&user, spec.Permissions, spec.ConnectionTypes)
+		if err := setAccess(&user, spec.Permissions, spec.ConnectionTypes); err != nil {
+			return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "In role %s, %v.", spec.Name, err).
+				With(wait.EditSpec("Correct the spec"))
+		}
+
 		for _, subject := range slices.Concat(user.Pub.Allow, user.Pub.Deny, user.Sub.Allow, user.Sub.Deny) {
 			if strings.Contains(placeholder.ReplaceAllString(subject, "x"), "{{") {
 				return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "Role %s has an unknown template in %q.", spec.Name,

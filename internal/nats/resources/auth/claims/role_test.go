@@ -5,8 +5,10 @@ import (
 
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nkeys"
+	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 )
 
@@ -53,4 +55,19 @@ func TestRolesCannotMixTemplatesAndQueueGroups(t *testing.T) {
 			t.Errorf("%s: buildRoles() error = %v, want success: %t", name, err, tc.valid)
 		}
 	}
+}
+
+func TestUsersAndRolesRejectAWildcardAsAStream(t *testing.T) {
+	g := gomega.NewWithT(t)
+	key, _ := keys.Generate(nkeys.PrefixByteUser)
+	permissions := &v1beta1.Permissions{JetStream: &natsv1beta1.JetStreamAccess{
+		InboxPrefix: "_INBOX", Streams: []natsv1beta1.StreamAccess{{Name: "*"}},
+	}}
+
+	_, errUser := User("u", key.Public, "", v1beta1.NatsUserSpec{Permissions: permissions})
+	_, errRole := buildRoles([]v1beta1.Role{{Name: "app", Permissions: permissions}})
+
+	namesTheStream := gomega.MatchError(gomega.ContainSubstring(`permissions.jetstream is invalid: stream "*"`))
+	g.Expect(errUser).To(namesTheStream)
+	g.Expect(errRole).To(namesTheStream)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/jsaccess"
 )
 
 // presetSubjects lists the subjects that each preset can publish to. Removing one revokes the preset's users.
@@ -62,6 +63,7 @@ func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.User
 	claims.IssuerAccount = account
 	subjects, known := presetSubjects[spec.Preset]
 
+	var errAccess error
 	switch {
 	case known:
 		claims.Pub.Allow.Add(subjects...)
@@ -72,7 +74,7 @@ func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.User
 		return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "Preset %s is unknown.", spec.Preset).
 			With(wait.Do("Upgrade the controller"))
 	default:
-		setAccess(claims, spec.Permissions, spec.ConnectionTypes)
+		errAccess = setAccess(claims, spec.Permissions, spec.ConnectionTypes)
 	}
 
 	claims.BearerToken = spec.IsBearer()
@@ -91,6 +93,10 @@ func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.User
 		claims.Tags.Add(fmt.Sprint(lifetimeTag, int64(ttl/time.Second)))
 	}
 
+	if errAccess != nil {
+		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.%v.", errAccess).
+			With(wait.EditSpec("Correct the spec"))
+	}
 	if Size(claims) > maxSize {
 		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would be too large.").
 			With(wait.EditSpec("Remove permissions"))
@@ -105,14 +111,19 @@ func SetNamespace(user *jwt.UserClaims, namespace string) {
 	}
 }
 
-func setAccess(user *jwt.UserClaims, permissions *v1beta1.Permissions, connectionTypes []v1beta1.ConnectionType) {
-	if permissions != nil {
-		user.Pub = permission(permissions.Publish)
-		user.Sub = permission(permissions.Subscribe)
-	}
+// setAccess sets the subjects and protocols of a user. After an error, the user can use no subject.
+func setAccess(user *jwt.UserClaims, spec *v1beta1.Permissions, connectionTypes []v1beta1.ConnectionType) error {
 	for _, connectionType := range connectionTypes {
 		user.AllowedConnectionTypes.Add(string(connectionType))
 	}
+	if spec == nil {
+		return nil
+	}
+
+	listed := jwt.Permissions{Pub: permission(spec.Publish), Sub: permission(spec.Subscribe)}
+	var err error
+	user.Permissions, err = jsaccess.Extend(listed, spec.JetStream)
+	return err
 }
 
 func permission(spec *v1beta1.SubjectPermission) jwt.Permission {
