@@ -34,6 +34,10 @@ var (
 		defects: []defect{
 			{
 				fixedIn: version.MustParseGeneric("2.15.3"),
+				effect:  "a user who may acknowledge messages can delete any stream of its account",
+			},
+			{
+				fixedIn: version.MustParseGeneric("2.15.3"),
 				effect:  "clients in the account of an auth callout can read the credentials of other clients",
 			},
 			{
