@@ -26,6 +26,8 @@ type servers struct {
 	testGarage bool
 	// natsTools selects the nats command, cert-manager and older NATS servers, which only the full tier needs.
 	natsTools bool
+	// natsPython selects a Python with nats-py, which the full tier uses as an application.
+	natsPython bool
 	// rclone selects stock rclone, with which the full tier restores a backup, and SeaweedFS as a destination.
 	rclone bool
 	// traefik selects the ingress controller through which the full tier reaches Garage.
@@ -55,6 +57,7 @@ func sourceServers(full bool, system string) servers {
 	needs := func(users ...string) bool { return full && (system == "" || slices.Contains(users, system)) }
 	s := servers{nats: natsServers(toolbox.NATSServers), natsTools: needs("nats", "backup", sharedSystem)}
 	s.testGarage = true
+	s.natsPython = needs("nats")
 	s.rclone = needs("backup")
 	s.traefik = needs("garage")
 	s.s3Clients = needs("garage")
@@ -146,6 +149,9 @@ func (r *repo) integrationEnv(ctx context.Context, s servers) ([]string, error) 
 		env = append(env, "HOLDFAST_NATS_CLI="+program("natscli", "nats"),
 			"HOLDFAST_OLDER_NATS_SERVERS="+list(natsServers(toolbox.OlderNATSServers), "nats-server"),
 			"HOLDFAST_CERT_MANAGER="+program("cert-manager", "cert-manager"))
+	}
+	if s.natsPython {
+		env = append(env, "HOLDFAST_NATS_PYTHON="+program("nats-py", "python"))
 	}
 	if s.rclone {
 		env = append(env, "HOLDFAST_RCLONE="+program("rclone", "rclone"), "HOLDFAST_SEAWEEDFS="+program("seaweedfs", "weed"))

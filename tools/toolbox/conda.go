@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -15,6 +16,9 @@ import (
 type Conda struct {
 	// Packages are "name=version" pins.
 	Packages []string
+	// PyPI are "name==version" pins of Python packages that conda-forge lacks, with all their dependencies. Packages
+	// must include pip.
+	PyPI []string
 	// Dir is the directory of the binaries, relative to the installation prefix.
 	Dir string
 }
@@ -36,7 +40,8 @@ func findConda() string {
 }
 
 func (b *Box) condaPrefix(c *Conda) string {
-	return filepath.Join(b.Cache, "conda", strings.ReplaceAll(strings.Join(c.Packages, "+"), "=", "-"))
+	pins := strings.Join(slices.Concat(c.Packages, c.PyPI), "+")
+	return filepath.Join(b.Cache, "conda", strings.NewReplacer("==", "-", "=", "-").Replace(pins))
 }
 
 // installConda installs the packages and then creates dir as a link to their binaries. A conda prefix cannot be
@@ -60,7 +65,24 @@ func (b *Box) installConda(ctx context.Context, c *Conda, dir string) error {
 		return fmt.Errorf("installing %s from conda-forge: %w\n%s\nSet HOLDFAST_PREBUILT=0 to build from source instead",
 			strings.Join(c.Packages, " "), err, tail(out))
 	}
+
+	if err := installPyPI(ctx, prefix, c.PyPI); err != nil {
+		return err
+	}
 	return os.Symlink(filepath.Join(prefix, c.Dir), dir)
+}
+
+// installPyPI adds Python packages to a conda prefix.
+func installPyPI(ctx context.Context, prefix string, pins []string) error {
+	if len(pins) == 0 {
+		return nil
+	}
+	args := append([]string{"-m", "pip", "install", "--no-deps", "--no-cache-dir"}, pins...)
+	out, err := exec.CommandContext(ctx, filepath.Join(prefix, "bin", "python"), args...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("installing %s from PyPI: %w\n%s", strings.Join(pins, " "), err, tail(out))
+	}
+	return nil
 }
 
 // SuggestConda tells the user, once, how to avoid the source builds. It prints nothing if a conda client is in use.
