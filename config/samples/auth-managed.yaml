@@ -75,7 +75,7 @@ spec:
     connections: 500
     jetstream: {diskStorage: 10Gi}
 ---
-# The application mounts the Secret shop-creds.
+# The application mounts the Secret shop-creds, and sets the inbox prefix in its client.
 apiVersion: auth.nats.mikluko.io/v1beta1
 kind: NatsUser
 metadata:
@@ -83,8 +83,10 @@ metadata:
 spec:
   accountRef: {kind: NatsAccount, name: orders}
   permissions:
-    publish: {allow: ["orders.>"]}
-    subscribe: {allow: ["orders.>", "_INBOX.>"]}
+    jetstream:
+      inboxPrefix: _INBOX_shop
+      streams:
+        - {name: orders, publish: ["orders.>"], createConsumers: true}
 ---
 # The JetStream controller manages the account's streams as this user.
 apiVersion: auth.nats.mikluko.io/v1beta1

@@ -116,6 +116,13 @@ func TestGuaranteesLinkToExistingTests(t *testing.T) {
 	}
 }
 
+func TestNATSApplicationPageShowsItsSample(t *testing.T) {
+	_, objects, _ := strings.Cut(read(t, "config/samples/nats-application.yaml"), "\napiVersion: ")
+	if !strings.Contains(read(t, "docs/how-to/nats-clients.md"), "```yaml\napiVersion: "+objects+"```") {
+		t.Error("docs/how-to/nats-clients.md differs from config/samples/nats-application.yaml")
+	}
+}
+
 func TestUserGuidesCiteNoTests(t *testing.T) {
 	guide := regexp.MustCompile(`^(README|SECURITY|docs/(getting-started|install|how-to|concepts|troubleshooting))`)
 	for _, name := range files(t) {
