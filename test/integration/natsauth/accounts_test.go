@@ -34,7 +34,7 @@ func TestOneApplyCreatesAccountsAndUsers(t *testing.T) {
 	l.Expect(l.credentials("shop")).To(gomega.MatchRegexp(seedPattern.String()), "the leak scan must recognize seeds")
 	l.Expect(os.ReadFile(l.logFile)).To(gomega.ContainSubstring("Generated a key"), "the leak scan must see the log")
 
-	shop := l.connect(1, l.credentials("shop"))
+	shop := l.connect(1, l.credentials("shop"), nats.CustomInboxPrefix("_INBOX_shop"))
 	l.serve(l.connect(2, l.credentials("orders-admin")), "orders.new")
 	l.awaitReply(shop, "orders.new", "served")
 	l.expectPublishDenied(shop, "payments")

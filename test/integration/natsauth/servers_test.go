@@ -58,10 +58,15 @@ func dial(server *realnats.Server, credentials []byte, options ...nats.Option) (
 }
 
 // connect waits until a server accepts the credentials.
-func (l *lab) connect(server int, credentials []byte, options ...nats.Option) (conn *nats.Conn) {
+func (l *lab) connect(server int, credentials []byte, options ...nats.Option) *nats.Conn {
+	l.Helper()
+	return l.connectTo(l.servers[server], credentials, options...)
+}
+
+func (l *lab) connectTo(server *realnats.Server, credentials []byte, options ...nats.Option) (conn *nats.Conn) {
 	l.Helper()
 	l.Eventually(func() (err error) {
-		conn, err = dial(l.servers[server], credentials, options...)
+		conn, err = dial(server, credentials, options...)
 		return err
 	}).Should(gomega.Succeed())
 	l.Cleanup(conn.Close)

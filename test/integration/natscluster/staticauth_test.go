@@ -29,6 +29,7 @@ import (
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/declaredaccess"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -140,6 +141,25 @@ func TestStaticAuthOnAnExistingCluster(t *testing.T) {
 	expectStoredMessages(t, l.clientURL("demo-0"))
 	l.Eventually(func() map[string][]byte { return env.Get(l, "demo-accounts", &corev1.Secret{}).Data }).
 		Should(gomega.BeEmpty())
+}
+
+func TestStaticUserWithDeclaredAccess(t *testing.T) {
+	t.Parallel()
+
+	l := start(t)
+	cluster := withJetStream("demo", 1)
+	cluster.Spec.JetStream.Domain = "hub"
+	cluster.Spec.StaticAuth = l.staticAuth(`users: [{name: admin, passwordSecretRef: {name: logins, key: other}}, ` +
+		`{name: app, passwordSecretRef: {name: logins, key: app}, ` + declaredaccess.Permissions("hub") + `}]`)
+	l.Add(loginSecret(), cluster)
+	l.untilSteady("demo")
+	declaredaccess.Prepare(t, l.mustLogin(nats.UserInfo("admin", newPassword)))
+
+	app := l.mustLogin(nats.UserInfo("app", oldPassword), nats.CustomInboxPrefix(declaredaccess.Inbox),
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
+
+	declaredaccess.ExpectWorks(t, app, "hub")
+	declaredaccess.ExpectConfined(t, app, "hub")
 }
 
 // Servers before 2.15.4 accept the wider subscription, and deliver foo.secret.data to it.

@@ -253,7 +253,7 @@ func ExpectConfined(tb testing.TB, conn *nats.Conn, domain string) {
 
 // DeleteByReply sends an allowed acknowledgement, whose empty reply would be a request to delete the stream SECRET.
 func DeleteByReply(conn *nats.Conn) error {
-	return conn.PublishRequest("$JS.ACK.ORDERS.worker.1.1.1.1.0", "$JS.API.STREAM.DELETE.SECRET", nil)
+	return conn.PublishRequest("$JS.ACK.ORDERS.worker.1.1.1.1.0", "$JS.API.STREAM.DELETE.SECRET", []byte("+WPI"))
 }
 
 // expectPublishRefused does not look for the prefix in the error, because a server removes that of its own domain.

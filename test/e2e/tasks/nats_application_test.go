@@ -1,0 +1,81 @@
+//go:build linux && e2e
+
+package tasks_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/support/inventory"
+	"github.com/holdfast-dev/holdfast/test/support/must"
+	"github.com/holdfast-dev/holdfast/test/support/ports"
+)
+
+func TestConnectAnApplicationToNATS(t *testing.T) {
+	f := start(t, "how-to/nats-clients.md")
+	f.useNamespace(metav1.NamespaceDefault)
+	f.installNATSCLI()
+	f.Must(os.Symlink(filepath.Join(f.Box.Root, "config"), filepath.Join(f.Dir, "config")))
+	f.Cleanup(func() { f.Must(f.DeleteClusters(f.Context(), framework.NATS(), metav1.NamespaceDefault)) })
+
+	f.follow("Before you begin")
+	f.Run("kubectl wait natsstream/orders --for=condition=Ready --timeout=5m")
+	neighbour := nats.UserCredentialBytes([]byte(f.secret("orders-admin-creds", "user.creds")))
+	must.Return(f.connect("demo", neighbour).Publish(f.Context(), "orders.new", []byte("order 1")))(f)
+	before := f.inventoryOfNATS("demo", neighbour)
+
+	f.save("billing.yaml", "Create the login, stream, consumer and bucket")
+	f.follow("Create the login, stream, consumer and bucket")
+	f.forwardClientPort("demo")
+	output := f.follow("Check the result")
+
+	f.Expect(output).To(gomega.ContainSubstring("Stored in Stream: invoices Sequence: 1"))
+	f.Expect(output).To(gomega.ContainSubstring("invoice 1\n\nAcknowledged message"))
+	f.Expect(output).To(gomega.HaveSuffix("EUR\nEUR"))
+	refusal, err := f.Try("nats stream purge invoices --force")
+	f.Expect(err).To(gomega.HaveOccurred())
+	f.Expect(refusal).To(gomega.ContainSubstring(`Permissions Violation for Publish to "$JS.API.STREAM.PURGE.invoices"`))
+
+	f.expectBillingWorks()
+	f.Expect(inventory.Diff(before, f.inventoryOfNATS("demo", neighbour))).To(gomega.BeEmpty())
+}
+
+// forwardClientPort is the reader's second terminal. It listens on an address of its own, which it gives to "nats".
+func (f *fixture) forwardClientPort(cluster string) {
+	f.Helper()
+	host := ports.Host()
+	f.Run(fmt.Sprintf("kubectl port-forward --address %s svc/%s 4222 > forward.log 2>&1 &", host, cluster))
+	f.Run("export NATS_URL=nats://" + host + ":4222")
+	f.Eventually(os.ReadFile, time.Minute).WithArguments(filepath.Join(f.Dir, "forward.log")).
+		Should(gomega.ContainSubstring("Forwarding from"))
+}
+
+// expectBillingWorks connects to the Service with the page's options for nats.go, and processes invoices.
+func (f *fixture) expectBillingWorks() {
+	f.Helper()
+	const invoices = 200
+	ctx := f.Context()
+	js := f.connect("demo", nats.UserCredentials(filepath.Join(f.Dir, "app.creds")), nats.CustomInboxPrefix("_INBOX_app"))
+	mailer := must.Return(js.Consumer(ctx, "invoices", "mailer"))(f)
+	settings := must.Return(js.KeyValue(ctx, "settings"))(f)
+
+	for i := range invoices {
+		invoice := fmt.Appendf(nil, "batch %d", i)
+		must.Return(js.Publish(ctx, "invoices.new", invoice))(f)
+		message := must.Return(mailer.Next())(f)
+		f.Expect(message.Data()).To(gomega.Equal(invoice))
+		must.Return(settings.Put(ctx, "last", invoice))(f)
+		f.Must(message.DoubleAck(ctx))
+	}
+
+	f.Expect(settings.Keys(ctx)).To(gomega.ConsistOf("currency", "last"))
+	f.Expect(js.Conn().LastError()).To(gomega.Succeed())
+}
