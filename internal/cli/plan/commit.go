@@ -15,10 +15,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 )
@@ -214,6 +216,10 @@ func (o overlay) List(ctx context.Context, into client.ObjectList, options ...cl
 		o.commit.addPolicies(policies, filter.Namespace)
 	}
 
+	if nodes, isNodes := into.(*garagev1beta1.GarageNodeList); isNodes && o.changesFactor() {
+		nodes.Items = withNew(o.commit, filter.Namespace, nodes.Items)
+	}
+
 	switch grants := into.(type) {
 	case *natsv1beta1.NatsReferenceGrantList:
 		grants.Items = withPlanned(o.commit, filter.Namespace, grants.Items)
@@ -221,6 +227,21 @@ func (o overlay) List(ctx context.Context, into client.ObjectList, options ...cl
 		grants.Items = withPlanned(o.commit, filter.Namespace, grants.Items)
 	}
 	return err
+}
+
+// changesFactor reports whether the previewed object is a GarageCluster with a new replication factor, for which the
+// GarageNodes that are created with it count.
+func (o overlay) changesFactor() bool {
+	cluster, isCluster := o.self.(*v1beta2.GarageCluster)
+	return isCluster && replicationfactor.Pending(cluster)
+}
+
+// withNew returns the stored GarageNodes of a namespace, with those that the commit adds.
+func withNew(c commit, namespace string, stored []garagev1beta1.GarageNode) []garagev1beta1.GarageNode {
+	added := lists.Filter(withPlanned[garagev1beta1.GarageNode](c, namespace, nil), func(n garagev1beta1.GarageNode) bool {
+		return !slices.ContainsFunc(stored, func(old garagev1beta1.GarageNode) bool { return old.Name == n.Name })
+	})
+	return append(stored, added...)
 }
 
 // withPlanned returns the stored objects of a namespace, with those that the commit adds or replaces.

@@ -44,10 +44,15 @@ type drainFixture struct {
 func startDrains(t *testing.T, changes ...func(*v1beta2.GarageCluster)) (l *drainFixture, stop func()) {
 	t.Helper()
 	realgarage.NeedsTestBuild(t) // the fast clock matches its delays
+	return startOnFastClock(t, changes...)
+}
 
+// startOnFastClock is startDrains for a test in which no node hands over a block, which any build of Garage can pass.
+func startOnFastClock(t *testing.T, changes ...func(*v1beta2.GarageCluster)) (l *drainFixture, stop func()) {
+	t.Helper()
 	l = &drainFixture{fixture: startServers(t, kubelet.DefaultGarageFromEnv(t)), clock: fastclock.Clock{}}
 	stop = l.startController(controllerOptions{clock: l.clock})
-	l.cluster, l.objects, l.bucket = l.clusterWithObjects(append(changes, func(cluster *v1beta2.GarageCluster) {
+	l.cluster, l.objects, l.bucket = l.createAndFill(append(changes, func(cluster *v1beta2.GarageCluster) {
 		// Garage checks a written block after twice this timeout
 		cluster.Spec.Network = &v1beta2.NetworkSpec{RPCTimeout: "10s"}
 		cluster.Spec.Blocks = v1beta2.BlocksSpec{Size: new(resource.MustParse("64Ki"))}
@@ -61,6 +66,13 @@ func (l *fixture) clusterWithObjects(
 ) (*v1beta2.GarageCluster, map[string][]byte, realgarage.Bucket) {
 	l.Helper()
 	realgarage.NeedsTestBuild(l.TB) // a drain or migration waits for its short delays
+	return l.createAndFill(changes...)
+}
+
+func (l *fixture) createAndFill(
+	changes ...func(*v1beta2.GarageCluster),
+) (*v1beta2.GarageCluster, map[string][]byte, realgarage.Bucket) {
+	l.Helper()
 	cluster := l.cluster(slices.Insert(changes, 0, l.withToken(), func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Storage.Replicas = new(int32(4))
 		cluster.Spec.Storage.PVCRetentionPolicy = &v1beta2.PVCRetentionPolicy{WhenScaled: v1beta2.RetentionDelete}

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
@@ -17,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -107,12 +109,70 @@ func (l *drainFixture) expectMigrationSurvivesCrashes(t *testing.T, factor int) 
 	l.expectLayoutVersion(1, len(identities))
 }
 
+// requestRefusedGrowth adds two nodes to one and raises the factor, while the abort annotation refuses the migration.
+func (l *drainFixture) requestRefusedGrowth() {
+	l.Helper()
+	l.Must(l.mergePatch(l.cluster, fmt.Sprintf(`{metadata: {annotations: {%s: factor=3, %s: "true"}}, `+
+		"spec: {replication: {factor: 3}, storage: {replicas: 3}}}",
+		v1beta2.AnnotationPurgeClusterLayout, v1beta2.AnnotationPurgeClusterLayoutAbort)))
+	l.Eventually(l.nodes).Should(gomega.And(gomega.HaveLen(3),
+		gomega.HaveEach(gomega.HaveField("Status.Connected", gomega.HaveValue(gomega.BeTrue())))))
+	l.waitForAdvice(l.cluster, "Remove the new nodes and restore spec.replication.factor")
+}
+
+func (l *drainFixture) permitMigration() {
+	l.Helper()
+	l.Must(l.annotate(l.cluster, clusterName, v1beta2.AnnotationPurgeClusterLayoutAbort+"=false"))
+}
+
+func TestRefusedGrowthLeavesTheClusterAsItWas(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	l, _ := startOnFastClock(t, oneNode)
+	pods := l.podUIDs()
+
+	l.requestRefusedGrowth()
+	l.Consistently(func() []adminapi.NodeRole { return l.roles(render.PodName(onlyNode)) }, 10*time.Second).
+		Should(gomega.HaveLen(1))
+	l.Expect(l.endpoints(clusterName)).To(gomega.HaveLen(1))
+
+	l.Must(l.mergePatch(l.cluster, "spec: {replication: {factor: 1}, storage: {replicas: 1}}"))
+	l.Eventually(l.nodes).Should(gomega.HaveLen(1))
+	l.awaitReady(l.cluster)
+	l.Expect(l.podUIDs()).To(gomega.Equal(pods))
+	l.expectLayoutVersion(1, 1)
+	l.expectReadable(0)
+}
+
+// The node's layout has a second version, as after a move to Holdfast. Garage never retires the first on a single node.
+func TestOneNodeGrowsToThreeInOneLayoutVersion(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	l, _ := startOnFastClock(t, oneNode)
+	blocks := len(l.replicaCounts())
+	l.Must(l.mergePatch(l.cluster, "spec: {defaultNodeTags: [moved]}"))
+	l.awaitReady(l.cluster)
+	l.expectLayoutVersion(2, 1)
+
+	l.Must(l.mergePatch(l.cluster, fmt.Sprintf("{metadata: {annotations: {%s: factor=3}}, "+
+		"spec: {replication: {factor: 3}, storage: {replicas: 3}}}", v1beta2.AnnotationPurgeClusterLayout)))
+	l.Eventually(l.inPhase(v1beta2.FactorConverging)).Should(gomega.Succeed())
+	l.Eventually(l.endpoints).WithArguments(clusterName).ShouldNot(gomega.BeEmpty())
+	l.expectReadable(0, 1, 2)
+
+	l.awaitReady(l.cluster)
+	l.expectMigrated(3, blocks)
+	l.expectLayoutVersion(1, 3)
+}
+
 func TestFactorOneToThreeKilledInEveryPhase(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 
-	l, stop := startRecoveries(t, 3, 1)
+	l, stop := startOnFastClock(t, oneNode)
+	l.requestRefusedGrowth()
 	stop()
+	l.permitMigration()
 	l.expectMigrationSurvivesCrashes(t, 3)
 
 	for ordinal := range 3 {

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -624,4 +625,42 @@ func TestAdoptedPVCsAreCheckedBeforeTheFirstStart(t *testing.T) {
 	l.Must(l.mergePatch(cluster, "spec: {database: {engine: sqlite}}"))
 	l.awaitReady(cluster)
 	expectReadable()
+}
+
+// The user confirms the conversion too early, and then makes it.
+func TestConvertedDatabaseStartsOnlyAfterItsCheck(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	l := start(t)
+	cluster := l.cluster(oneNode, l.withToken(), func(cluster *v1beta2.GarageCluster) {
+		cluster.Spec.Database = &v1beta2.DatabaseSpec{Engine: v1beta2.DatabaseSQLite}
+	})
+	l.awaitReady(cluster)
+	identities := l.identities()
+	expectReadable := l.storeObject(render.PodName(onlyNode))
+	metadata := l.kubelet.Dir(render.PodName(onlyNode), "/data/metadata")
+	pvc := render.MetadataPVCName(onlyNode)
+	l.deleteAndWait(cluster)
+	l.waitDeleted("token")
+
+	cluster.Spec.Database = nil
+	l.restore(cluster)
+	const confirmation = v1beta2.AnnotationDatabaseEngine + "=lmdb"
+	l.expectNoStart("--overwrite pvc/" + pvc + " " + confirmation)
+	l.Must(l.annotate(&corev1.PersistentVolumeClaim{}, pvc, confirmation))
+	l.expectNoStart("has no db.lmdb")
+
+	program := must.Return(realgarage.Default())(t)
+	l.Must(program.ConvertToLMDB(t.Context(), metadata))
+	for _, check := range l.labelled(&corev1.PodList{}) {
+		l.Must(l.Client.Delete(t.Context(), check))
+	}
+
+	l.awaitReady(cluster)
+	expectReadable()
+	l.Expect(l.identities()).To(gomega.Equal(identities))
+	l.Expect(cluster.Status.Warnings).NotTo(gomega.ContainElement(gomega.ContainSubstring("sqlite")))
+	l.Expect(meta.IsStatusConditionTrue(cluster.Status.Conditions, v1beta2.ConditionHistoryLost)).To(gomega.BeFalse())
+	l.Expect(l.pvcs()[pvc].Annotations[v1beta2.AnnotationDiskSettings]).To(gomega.ContainSubstring(`"engine":"lmdb"`))
 }

@@ -364,3 +364,21 @@ func TestDeclaredLossCannotBeCancelled(t *testing.T) {
 	f.Expect(env.Get(f, name, &garagev1beta1.GarageNode{}).Annotations).
 		To(gomega.HaveKeyWithValue(v1beta2.AnnotationReplaceLostNode, gomega.HaveSuffix(",no-loss")))
 }
+
+func TestPlanCountsTheGarageNodesThatComeWithANewFactor(t *testing.T) {
+	tier.Exhaustive(t)
+	f := newFixture(t)
+	current := f.startGarageOperator(1, 1)
+	f.Must(f.apply(current))
+	f.awaitIdle("garage")
+	const confirmed = "{annotations: {" + v1beta2.AnnotationPurgeClusterLayout + ": factor=3}, name: garage}"
+	grown := strings.NewReplacer("factor: 1", "factor: 3", "{name: garage}", confirmed).Replace(current)
+	node := func(name string) string {
+		return manifest("GarageNode", name,
+			"clusterRef: {name: garage}, zone: a, capacity: 1Gi, storage: {metadata: {size: 1Gi}, data: {size: 1Gi}}")
+	}
+
+	f.expect("plan -f "+f.file(strings.Replace(grown, "replicas: 1", "replicas: 3", 1)), 0, "from 1 to 3")
+	f.expect("plan -f "+f.file(grown+node("b")), cli.ExitNo, "2 of the 3 storage nodes")
+	f.expect("plan -f "+f.file(grown+node("b")+node("c")), 0, "from 1 to 3")
+}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -39,6 +40,17 @@ type Program struct {
 	Path string
 	// BlockDelay is how long the server keeps an unreferenced block.
 	BlockDelay time.Duration
+}
+
+// ConvertToLMDB runs garage convert-db on the SQLite database in a metadata directory.
+func (p Program) ConvertToLMDB(ctx context.Context, metadata string) error {
+	command := exec.CommandContext(ctx, p.Path, "convert-db",
+		"-a", "sqlite", "-i", "db.sqlite", "-b", "lmdb", "-o", "db.lmdb")
+	command.Dir = metadata
+	if output, err := command.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, output)
+	}
+	return nil
 }
 
 // Programs returns the binaries listed in ProgramsVariable, oldest first.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -86,6 +87,22 @@ func (d Disk) writtenPaths() (paths []string) {
 		paths = append(paths, lists.Map(names, d.path)...)
 	}
 	return append(paths, d.path("."))
+}
+
+// lastWritten returns when the engine's database last changed, or the zero time if the directory has none.
+func (d Disk) lastWritten(engine string) (last time.Time) {
+	patterns := map[string][]string{
+		"lmdb": {"db.lmdb/data.mdb"}, "sqlite": {"db.sqlite", "db.sqlite-wal"}, "fjall": {"db.fjall/*"},
+	}
+	for _, pattern := range patterns[engine] {
+		names, _ := fs.Glob(os.DirFS(d.path(".")), pattern) // the patterns are valid
+		for _, name := range names {
+			if info, err := os.Stat(d.path(name)); err == nil && info.ModTime().After(last) {
+				last = info.ModTime()
+			}
+		}
+	}
+	return last
 }
 
 // enginesIn returns the engines that have a database among the names of a metadata directory.

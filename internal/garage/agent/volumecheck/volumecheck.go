@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
@@ -47,6 +48,8 @@ type Request struct {
 	Disks []Disk `json:"disks"`
 	// Partial is true if a volume may be filled later, so that the absence of files shows nothing.
 	Partial bool `json:"partial,omitempty"`
+	// Converted is true if the user has converted the database to Engine. The original may then lie beside it.
+	Converted bool `json:"converted,omitempty"`
 	// Writable is true if the check has the same access as Garage. Only then is a lack of permission a mismatch.
 	Writable bool `json:"writable,omitempty"`
 }
@@ -234,7 +237,38 @@ func (r Request) checkLayout() (Mismatch, error) {
 	}, nil
 }
 
+// checkConverted requires a database of the new engine, and that Garage has not used another one since.
+func (r Request) checkConverted() (Mismatch, error) {
+	// closeTime allows for SQLite, which writes its log to the database when garage convert-db closes it.
+	const closeTime = time.Minute
+
+	names, err := r.metadata().list()
+	if err != nil {
+		return Mismatch{}, err
+	}
+
+	converted := r.metadata().lastWritten(r.Engine)
+	for _, engine := range enginesIn(names) {
+		if r.metadata().lastWritten(engine).After(converted.Add(closeTime)) {
+			return Mismatch{
+				Cause: fmt.Sprintf("%s has no db.%s that is as new as its db.%s", r.metadata(), r.Engine, engine),
+				Edit:  r.clusterEdit("spec.database.engine", engine),
+				Repair: fmt.Sprintf("To convert that database, remove any older db.%s, run garage convert-db there",
+					r.Engine),
+			}, nil
+		}
+	}
+	if converted.IsZero() {
+		return Mismatch{Cause: r.metadata().String() + " has no database", Repair: "Restore db." + r.Engine + " there"}, nil
+	}
+	return Mismatch{}, nil
+}
+
 func (r Request) checkEngine() (Mismatch, error) {
+	if r.Converted {
+		return r.checkConverted()
+	}
+
 	names, err := r.metadata().list()
 	engines := enginesIn(names)
 	switch {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 
@@ -48,6 +49,44 @@ func copyOf(t *testing.T, server *realgarage.Server, engine string) Request {
 	must.Succeed(t, os.CopyFS(request.Disks[0].path("."), os.DirFS(server.MetadataDir)))
 	must.Succeed(t, os.CopyFS(request.Disks[1].path("."), os.DirFS(server.DataDir)))
 	return request
+}
+
+func TestConvertedDatabaseMustBeCurrent(t *testing.T) {
+	program, err := realgarage.Default()
+	must.Succeed(t, err)
+	server := realgarage.StartSingle(t, program, map[string]any{"db_engine": "sqlite"})
+	must.Succeed(t, server.Stop())
+
+	convert := func(t *testing.T, r *Request) {
+		t.Helper()
+		must.Succeed(t, program.ConvertToLMDB(t.Context(), r.metadata().path(".")))
+	}
+	usedSince := func(t *testing.T, r *Request) {
+		t.Helper()
+		convert(t, r)
+		earlier := time.Now().Add(-time.Hour)
+		must.Succeed(t, os.Chtimes(r.metadata().path("db.lmdb/data.mdb"), earlier, earlier))
+	}
+
+	for name, c := range map[string]struct {
+		change scenario
+		want   string
+	}{
+		"converted":         {change: convert, want: "^$"},
+		"not converted":     {change: func(*testing.T, *Request) {}, want: "has no db.lmdb"},
+		"SQLite used since": {change: usedSince, want: "as new as its db.sqlite"},
+		"no database":       {change: removed("meta/db.sqlite"), want: "has no database"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			request := copyOf(t, server, "lmdb")
+			request.Converted = true
+			c.change(t, &request)
+
+			got, err := request.Check()
+
+			gomega.NewWithT(t).Expect(got.Cause, err).To(gomega.MatchRegexp(c.want))
+		})
+	}
 }
 
 func TestVolumesOfARealServer(t *testing.T) {

@@ -205,6 +205,7 @@ func (r *reconciliation) restoreClusterStatus(ctx context.Context) outcome.Outco
 // checkDiskSettings blocks a spec with which a node would start empty or incomplete on existing data.
 func (r *reconciliation) checkDiskSettings(context.Context) outcome.Outcome {
 	workload.OmitUnusedDisks(r.snap, r.holders)
+	r.snap.Converted = workload.ConvertedNodes(r.holders)
 	return step.Block(disksettings.Check(r.holders))
 }
 

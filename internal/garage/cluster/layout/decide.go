@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -62,6 +63,8 @@ type Plan struct {
 	Foreign []string
 	// Lost names the nodes whose role was removed outside a drain.
 	Lost []string
+	// Deferred are the new storage nodes that get no role until the replication factor has changed.
+	Deferred []Node
 	// Tombstones are the node IDs of the gateway roles that are down and have no GarageNode.
 	Tombstones []string
 	// NeedsReplacement reports whether a fenced node's role can be removed only after another node has started.
@@ -126,7 +129,7 @@ var withdrawChecks = []func(view) wait.Wait{checkAnswers, checkSameLayout}
 
 // Decide returns the next layout action, or the gates that block it.
 func Decide(in Input) Plan {
-	plan := Plan{Journal: in.Journal, PendingResync: in.PendingResync}
+	plan := Plan{Journal: in.Journal, PendingResync: in.PendingResync, Deferred: in.deferred()}
 	v := view{Input: in, writer: in.chooseWriter()}
 	if v.writer == nil {
 		plan.Wanted = true
@@ -312,7 +315,8 @@ func (in Input) nextChange(current adminapi.Layout) (adminapi.LayoutChange, stri
 	}
 
 	var change adminapi.LayoutChange
-	if current.Redundancy != in.Redundancy && (len(additions) == 0 || in.hasEnoughZones(current, updates)) {
+	awaitsNodes := len(additions) > 0 || len(in.deferred()) > 0
+	if current.Redundancy != in.Redundancy && (!awaitsNodes || in.hasEnoughZones(current, updates)) {
 		change.Redundancy = &in.Redundancy
 	}
 
@@ -411,7 +415,11 @@ func (in Input) compareStorage(current adminapi.Layout) roleChanges {
 
 // mayJoin reports whether this package may give a role to a node that has none.
 func (in Input) mayJoin(current adminapi.Layout, node Node) bool {
-	return node.Undersized == "" && !node.Leaving && !in.hasLostRole(current, node)
+	return node.Undersized == "" && !node.Leaving && !node.Deferred && !in.hasLostRole(current, node)
+}
+
+func (in Input) deferred() []Node {
+	return lists.Filter(in.Nodes, func(node Node) bool { return node.Deferred })
 }
 
 // hasLostRole reports whether the node had a role and no longer has one. It is false if no managed member remains at

@@ -75,6 +75,8 @@ type Node struct {
 	Since uint64
 	// Leaving reports whether the user has requested the node's removal or deleted it. It is not assigned a role.
 	Leaving bool
+	// Deferred reports whether the node is new, and gets its first role in the layout of a new replication factor.
+	Deferred bool
 	// Blocked explains why the node must not be assigned a role now, such as an identity conflict. It is empty
 	// otherwise.
 	Blocked string

@@ -129,6 +129,9 @@ func buildNode(snap observe.Snapshot, node observe.Node, c Constraints) Node {
 	}
 
 	built.Predecessor = node.Pod != nil && node.Pod.Annotations[v1beta2.AnnotationPredecessor] == "true"
+	if !node.Gateway() && !observe.HadRole(snap.Cluster, node) && snap.DefersRoles() {
+		built.Deferred = !adminapi.HasRole(snap.Newest().Layout.Roles, built.ID)
+	}
 	if !joinsUndersized(node, c.Shares) {
 		built.Undersized = c.Undersized[name]
 	}

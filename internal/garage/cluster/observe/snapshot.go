@@ -37,6 +37,8 @@ type Snapshot struct {
 	Zones map[string]string
 	// Addresses contains the host:port of the nodes with their own publicEndpoint Service, by GarageNode name.
 	Addresses map[string]string
+	// Converted names the stopped nodes whose database the user has converted to another engine.
+	Converted []string
 	// Unschedulable has the nodes that a requested metadata repair must not stop, because they could not start again.
 	Unschedulable map[string]wait.Wait
 }
@@ -81,6 +83,23 @@ func (s Snapshot) DesiredNodes() []string {
 		names = append(names, cmp.Or(s.Slots[ordinal], render.NodeName(s.Cluster.Name, ordinal)))
 	}
 	return names
+}
+
+// DefersRoles reports whether new storage nodes wait for a requested change of the replication factor. They then get no
+// data if the change is refused, and the data moves only once. A member that leaves or is lost may need them earlier.
+func (s Snapshot) DefersRoles() bool {
+	if render.Factor(s.Cluster) == render.DesiredFactor(s.Cluster) || s.RecoveringNode() != "" {
+		return false
+	}
+	return !slices.ContainsFunc(s.Nodes, func(node Node) bool {
+		return !node.Gateway() && HadRole(s.Cluster, node) && s.IsBeingRemoved(node)
+	})
+}
+
+// IsBeingRemoved reports whether the node is deleted, or is to be drained or replaced.
+func (s Snapshot) IsBeingRemoved(node Node) bool {
+	return node.GarageNode.DeletionTimestamp != nil || node.DrainRequested() || node.CycleRequested() ||
+		IsSurplus(s.Cluster, node.GarageNode)
 }
 
 // HasDesiredConfig reports whether the node's Pod, which must exist, runs the rendered configuration.

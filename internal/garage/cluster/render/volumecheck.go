@@ -22,8 +22,8 @@ type VolumeCheck struct {
 	Image string
 	// PVCs has the UIDs of the node's PVCs that can have contents, by name.
 	PVCs map[string]types.UID
-	// Partial is volumecheck.Request.Partial.
-	Partial bool
+	// Partial and Converted are those of volumecheck.Request.
+	Partial, Converted bool
 }
 
 // Pods returns the two Pods of the check, whose names change with everything that their result depends on. The first
@@ -48,7 +48,7 @@ func (c VolumeCheck) pod(writable bool) *corev1.Pod {
 
 	request := volumecheck.Request{
 		Engine: string(Engine(c.Cluster)), Factor: Factor(c.Cluster), Gateway: c.Node.IsGateway(),
-		HasLayout: c.Cluster.Status.HasLayout(), Partial: c.Partial, Writable: writable,
+		HasLayout: c.Cluster.Status.HasLayout(), Partial: c.Partial, Converted: c.Converted, Writable: writable,
 	}
 	container := &out.Spec.Containers[0]
 	container.SecurityContext = podspec.Container(garage.Spec.Containers, ContainerGarage).SecurityContext

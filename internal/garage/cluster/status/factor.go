@@ -23,7 +23,8 @@ func (r Report) fillFactor(next *v1beta2.GarageClusterStatus) {
 // withMigration returns the Ready condition of a cluster whose replication factor may be changing.
 func (r Report) withMigration(ready metav1.Condition, next v1beta2.GarageClusterStatus) metav1.Condition {
 	record := next.FactorMigration
-	pending := replicationfactor.Pending(r.Cluster) && ready.Status == metav1.ConditionTrue
+	isOtherwiseReady := ready.Status == metav1.ConditionTrue || r.lacksOnlyDeferredRoles(ready, next)
+	pending := replicationfactor.Pending(r.Cluster) && isOtherwiseReady
 	isChanging := pending || record.Running()
 	if r.failure() != "" || !isChanging {
 		return ready
@@ -37,4 +38,12 @@ func (r Report) withMigration(ready metav1.Condition, next v1beta2.GarageCluster
 		message = joinSentences(message, suspendedMessage)
 	}
 	return condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonFactorMigration, message)
+}
+
+// lacksOnlyDeferredRoles reports whether all nodes are ready, except for the new ones that wait for the migration.
+func (r Report) lacksOnlyDeferredRoles(ready metav1.Condition, next v1beta2.GarageClusterStatus) bool {
+	if ready.Reason != v1beta2.ReasonNotAllReplicasReady || r.Layout == nil {
+		return false
+	}
+	return int(*next.ReadyReplicas)+len(r.Layout.Deferred) >= int(*next.Replicas)
 }

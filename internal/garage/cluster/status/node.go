@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -90,7 +91,8 @@ func joining(before, next v1beta1.GarageNodeStatus) *bool {
 func (r Report) fillDeletionState(next *v1beta1.GarageNodeStatus, node observe.Node, id adminapi.NodeID) {
 	since := observe.RoleVersion(r.Cluster, node)
 	hasRole := ptr.Deref(next.InLayout, false)
-	if r.assignsRole(id) || hasRole || since > observe.NoRoleVersion {
+	getsRole := r.assignsRole(id) || replicationfactor.PromisesRole(r.Cluster, node)
+	if getsRole || hasRole || since > observe.NoRoleVersion {
 		next.EverInLayout = new(true)
 	}
 	lackedRole := !ptr.Deref(node.GarageNode.Status.InLayout, true)

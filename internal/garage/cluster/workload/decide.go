@@ -23,6 +23,8 @@ type Input struct {
 	InLayout map[string]bool
 	// Settled is true if no layout change is pending and no member is syncing one.
 	Settled bool
+	// RolesDeferred is true if new nodes get their roles only with a new replication factor.
+	RolesDeferred bool
 	// Recovering is true while a lost node is being replaced. The layout may be unable to settle without a new node.
 	Recovering bool
 	// Adoptable is the set of missing nodes for which an undrained PVC exists.
@@ -90,7 +92,7 @@ func (in Input) missingNodes() (now, later []string) {
 	case slices.ContainsFunc(absent, in.adoptable): // the layout may be waiting for these nodes
 		now = lists.Filter(absent, in.adoptable)
 		return now, slices.DeleteFunc(absent, in.adoptable)
-	case in.Settled && in.haveRoles():
+	case in.Settled && (in.RolesDeferred || in.haveRoles()):
 		return absent, nil
 	}
 	return nil, absent

@@ -73,7 +73,7 @@ func admitStarts(ctx context.Context, env step.Env, snap observe.Snapshot, start
 			return admission{}, err
 		}
 
-		if twin := holders[result.nodeID]; result.nodeID != "" && twin != "" {
+		if twin := holders[result.nodeID]; result.nodeID != "" && twin != "" && twin != node.Name() {
 			result = verdict{wait: awaitOwnDirectory(node, twin, result.pod)}
 		}
 		holders[result.nodeID] = node.Name()
@@ -128,13 +128,14 @@ func checkStart(ctx context.Context, env step.Env, snap observe.Snapshot, node o
 	if err != nil || shared.Blocks() {
 		return verdict{wait: shared}, err
 	}
-	if !hasUnknownVolumes(node, desired) {
+	isConverted := slices.Contains(snap.Converted, node.Name())
+	if !isConverted && !hasUnknownVolumes(node, desired) {
 		return verdict{passed: true}, nil
 	}
 
 	check := render.VolumeCheck{
 		Cluster: snap.Cluster, Node: node.GarageNode, Rendered: desired, Image: env.OperatorImage,
-		PVCs: map[string]types.UID{},
+		PVCs: map[string]types.UID{}, Converted: isConverted,
 	}
 	missing, err := findContents(ctx, env.Live, &check)
 	switch {

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -67,11 +68,17 @@ func CheckRetained(
 	}
 
 	engine := render.Engine(cluster)
-	if unreadable := withOtherEngine(engine, marked); len(unreadable) > 0 {
-		return disksettings.GateMatch.Closedf("spec.database.engine is %s, which cannot read the metadata on %s", engine,
-			msgfmt.Names(unreadable)).With(remedy)
+	unreadable := withOtherEngine(engine, specs, marked)
+	if len(unreadable) == 0 {
+		return wait.Wait{}
 	}
-	return wait.Wait{}
+
+	names := lists.Map(unreadable, func(pvc corev1.PersistentVolumeClaim) string { return pvc.Name })
+	described := lists.Map(unreadable, func(pvc corev1.PersistentVolumeClaim) string {
+		return fmt.Sprintf("%s (%s)", pvc.Name, pvc.Annotations[v1beta2.AnnotationDatabaseEngine])
+	})
+	return disksettings.GateMatch.Closedf("spec.database.engine is %s, which cannot read the metadata on %s", engine,
+		msgfmt.Names(described)).With(remedy, disksettings.ConfirmConversion(engine, cluster.Namespace, names...))
 }
 
 // SettingsHolders returns the existing PVCs of the storage nodes, and of the wanted nodes that do not exist yet.
@@ -123,12 +130,16 @@ func holdersOf(
 				Key:    v1beta2.AnnotationDiskSettings,
 				Node:   node.GarageNode,
 				Image:  snap.Plan.ImageOf(spec),
+
+				MetadataPVC: metadataPVC(spec),
 			})
 		}
 		used = append(used, claim)
 	}
 
+	conversion := conversionOf(snap, node, holders)
 	for i := range holders {
+		holders[i].Conversion = conversion
 		holders[i].Next = settingsOf(snap.Cluster, used)
 		holders[i].Unused = unused
 	}
@@ -218,16 +229,51 @@ func unmountedPVCs(specs map[string]*v1beta1.GarageNode, marked []corev1.Persist
 	return left
 }
 
-// withOtherEngine describes the marked PVCs that another database engine has written.
-func withOtherEngine(engine v1beta2.DatabaseEngine, marked []corev1.PersistentVolumeClaim) []string {
-	var found []string
-	for _, claim := range marked {
+// withOtherEngine returns the marked metadata PVCs that another database engine has written.
+func withOtherEngine(
+	engine v1beta2.DatabaseEngine, specs map[string]*v1beta1.GarageNode, marked []corev1.PersistentVolumeClaim,
+) []corev1.PersistentVolumeClaim {
+	return lists.Filter(marked, func(claim corev1.PersistentVolumeClaim) bool {
 		if observe.HasUnknownWriter(claim) {
-			continue // its annotation only repeats an earlier spec, and the check before the first start reads the files
+			return false // its annotation only repeats an earlier spec, and the check before the first start reads the files
 		}
-		if had := claim.Annotations[v1beta2.AnnotationDatabaseEngine]; had != "" && had != string(engine) {
-			found = append(found, fmt.Sprintf("%s (%s)", claim.Name, had))
+		had := claim.Annotations[v1beta2.AnnotationDatabaseEngine]
+		return claim.Name == metadataPVC(specs[claim.Labels[v1beta2.LabelNode]]) && had != "" && had != string(engine)
+	})
+}
+
+// metadataPVC returns the name of the node's metadata PVC, or "".
+func metadataPVC(node *v1beta1.GarageNode) string {
+	claims, _ := render.PVCs(node) // Render reports invalid volumes
+	return lists.FirstOrZero(claims, render.PVC.IsMetadata).Name
+}
+
+// conversionOf returns the state of a change of the node's database engine. The holders must be those of that node.
+func conversionOf(snap observe.Snapshot, node observe.Node, holders []disksettings.Holder) disksettings.Conversion {
+	isConfirmed := slices.ContainsFunc(holders, func(h disksettings.Holder) bool {
+		annotated := h.Object.GetAnnotations()[v1beta2.AnnotationDatabaseEngine]
+		return h.Object.GetName() == h.MetadataPVC && annotated == string(render.Engine(snap.Cluster))
+	})
+
+	switch {
+	case !isConfirmed:
+		return disksettings.NotConverted
+	case node.Workload == nil && node.Pod == nil:
+		return disksettings.Confirmed
+	case node.Workload == nil:
+		return disksettings.NotConverted
+	case node.Workload.Template().Annotations[v1beta2.AnnotationConfigHash] == snap.Rendered[node.Name()].ConfigHash:
+		return disksettings.Started
+	}
+	return disksettings.NotConverted
+}
+
+// ConvertedNodes returns observe.Snapshot.Converted.
+func ConvertedNodes(holders []disksettings.Holder) (names []string) {
+	for _, h := range holders {
+		if h.Node != nil && h.AwaitsCheck() {
+			names = append(names, h.Node.Name)
 		}
 	}
-	return found
+	return names
 }

@@ -91,7 +91,14 @@ func TestCheckRetained(t *testing.T) {
 		"different engine": {
 			wanted: node(same),
 			marked: []corev1.PersistentVolumeClaim{claim("metadata-n-0", "n", "sqlite")},
-			want:   "spec.database.engine is lmdb, which cannot read the metadata on metadata-n-0 (sqlite)" + remedy,
+			want: "spec.database.engine is lmdb, which cannot read the metadata on metadata-n-0 (sqlite)" + remedy +
+				" Or, if garage convert-db has succeeded, confirm the conversion: " +
+				"kubectl annotate -n '' --overwrite pvc/metadata-n-0 garage.rajsingh.info/database-engine=lmdb",
+		},
+		"confirmed conversion": {
+			wanted: node(same),
+			marked: []corev1.PersistentVolumeClaim{claim("metadata-n-0", "n", "lmdb"), claim("data-n-0", "n", "sqlite")},
+			want:   "",
 		},
 		"desired node is user-managed": {
 			wanted: node(same),

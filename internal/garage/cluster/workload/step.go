@@ -253,6 +253,8 @@ func Run(
 		Adoptable:   objects.Adoptable,
 		KeepRunning: keepRunning,
 		Rendered:    startableNodes(snap),
+
+		RolesDeferred: snap.DefersRoles(),
 	})
 	if result := correctVolumes(ctx, env, snap); result.Stops() {
 		return plan, result

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
@@ -268,7 +269,7 @@ func (d *decision) stopNodes() wait.Wait {
 
 // runTask runs the task on every metadata volume that may have a layout, and returns what it is waiting for.
 func (d *decision) runTask(task string) wait.Wait {
-	closed := forEach(GateTasks, members(d.Nodes), func(node observe.Node) string {
+	closed := forEach(GateTasks, members(d.Snapshot), func(node observe.Node) string {
 		set := d.Rendered[node.Name()].StatefulSet
 		switch {
 		case set == nil:
@@ -515,14 +516,24 @@ func AllowsLayout(snap observe.Snapshot, action layout.Action) bool {
 	return action.Change.Redundancy == nil && !slices.ContainsFunc(snap.WithoutGateways().Nodes, changes)
 }
 
-// members returns the nodes that have had a role. A GarageNode that is created during the migration is not one of them.
-func members(nodes observe.Nodes) observe.Nodes {
-	return slices.DeleteFunc(slices.Clone(nodes), func(node observe.Node) bool {
-		return observe.NeverInLayout(node.GarageNode.Status)
+// members returns the nodes that take part in the migration: those that have had a role, and the new ones that have run
+// with the old factor. A GarageNode that is created during the migration is not one of them.
+func members(snap observe.Snapshot) observe.Nodes {
+	record := snap.Cluster.Status.FactorMigration
+	isPurged := record.Running() && !KeepsNodesStopped(record.Phase)
+	return lists.Filter(snap.Nodes, func(node observe.Node) bool {
+		hasOldFactor := node.GarageNode.Status.NodeID != "" && !isPurged
+		return hasOldFactor || !observe.NeverInLayout(node.GarageNode.Status)
 	})
 }
 
-func storageNodes(snap observe.Snapshot) observe.Nodes { return members(snap.WithoutGateways().Nodes) }
+// PromisesRole reports whether the migration can no longer be cancelled, and will give the node a role. The status of a
+// new node must record that, so that the node remains a member after the purge.
+func PromisesRole(cluster *v1beta2.GarageCluster, node observe.Node) bool {
+	return cluster.Status.FactorMigration.Phase == v1beta2.FactorPurging && node.GarageNode.Status.NodeID != ""
+}
+
+func storageNodes(snap observe.Snapshot) observe.Nodes { return members(snap.WithoutGateways()) }
 
 // forEach closes the gate with the non-empty results of check, each preceded by the node's name.
 func forEach(gate wait.Gate, nodes observe.Nodes, check func(observe.Node) string) wait.Wait {

@@ -10,6 +10,9 @@
 // has written a metadata snapshot. No layout is purged until all nodes have stopped and a Pod has written to each
 // metadata volume. The migration can be cancelled until then. No node starts until every layout is purged.
 //
+// New storage nodes start with the old factor, but get no role until the new layout. They pass the same checks and are
+// purged like the others. Until the purge they store nothing, so they can be removed without a drain.
+//
 // The Pods stay out of the S3 Service until the objects are readable. The storage roles do not change again until
 // package verify has verified every replica, because a block is deleted if it is offered while its rows are in
 // transit. No phase ends on a timeout.

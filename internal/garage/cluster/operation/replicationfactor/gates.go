@@ -27,7 +27,7 @@ var (
 	GateConfirmed = wait.Gate{Name: "FactorConfirmed"}
 	// GateSupported waits for the user to resolve a setting with which the replication factor cannot change.
 	GateSupported = wait.Gate{Name: "FactorSupported"}
-	// GateRoles waits for every node to have a role, before and after the replication factor changes.
+	// GateRoles waits for every node to have a role, or for a new one to be ready for its role with the new factor.
 	GateRoles = wait.Gate{Name: "RolesAssigned", Patience: 30 * time.Minute}
 	// GateForeign waits for the removal of nodes that would keep the old replication factor.
 	GateForeign = wait.Gate{Name: "NoForeignNodes"}
@@ -57,12 +57,18 @@ var specChecks = []func(Input) wait.Wait{
 
 // liveChecks need the running nodes, and must pass before those stop.
 var liveChecks = []func(Input) wait.Wait{
-	Input.checkHealthy, Input.checkIdle, Input.checkNoForeignNodes, Input.checkFreeSpace,
-	Input.checkPVCs, Input.checkTasksAdmitted,
+	Input.checkHealthy, Input.checkIdle, Input.checkNoForeignNodes, Input.checkZones, Input.checkMinHealthy,
+	Input.checkFreeSpace, Input.checkPVCs, Input.checkTasksAdmitted,
 	func(in Input) wait.Wait { return in.orUnknown(in.Unsynced) },
 }
 
-var restoreFactor = wait.EditSpec("Restore spec.replication.factor")
+// restoreFactor returns the remedy of withdrawing the request. New nodes that stay would then join with the old factor.
+func (in Input) restoreFactor() wait.Remedy {
+	if len(in.Layout.Deferred) > 0 || len(in.missingNodes()) > 0 {
+		return wait.EditSpec("Remove the new nodes and restore spec.replication.factor")
+	}
+	return wait.EditSpec("Restore spec.replication.factor")
+}
 
 func (in Input) inspect(closed wait.Wait) wait.Wait {
 	return layout.NewAdvisor(in.Snapshot).Inspect(closed)
@@ -82,7 +88,7 @@ func (in Input) checkHealthy() wait.Wait {
 
 func (in Input) checkTasksAdmitted() wait.Wait {
 	return GateAdmitted.If(in.Rejected != "", in.Rejected).
-		With(wait.Do("Allow the Pod in the admission policy"), restoreFactor)
+		With(wait.Do("Allow the Pod in the admission policy"), in.restoreFactor())
 }
 
 // confirmation is the consent to the desired factor. With forceSuffix, it also overrides some checks.
@@ -115,11 +121,11 @@ func (in Input) forceRemedy() wait.Remedy {
 func (in Input) checkConfirmed() wait.Wait {
 	if abort := in.abortConsent(); consent.Value(in.Cluster, abort.Key) != "" {
 		return GateConfirmed.Closed("the annotation "+abort.Key+" is set").
-			With(restoreFactor, abort.Withdraw("Or remove the annotation"))
+			With(in.restoreFactor(), abort.Withdraw("Or remove the annotation"))
 	}
 	return GateConfirmed.If(!in.confirmation("").Given() && !in.forced(),
 		"the migration stops all nodes, and is not confirmed").
-		With(restoreFactor, in.confirmation("").Remedy("Or accept the downtime"))
+		With(in.restoreFactor(), in.confirmation("").Remedy("Or accept the downtime"))
 }
 
 // checkOnlyReplica blocks a migration to factor 1 if a node could acknowledge a block that it has failed to write. The
@@ -131,7 +137,7 @@ func (in Input) checkOnlyReplica() wait.Wait {
 	})
 	return GateSupported.If(render.DesiredFactor(in.Cluster) == 1 && len(names) > 0,
 		"Garage before 2.3 can lose the only replica of a block on a full disk").
-		On(names...).With(restoreFactor, wait.EditSpec("Or first upgrade to Garage 2.3 or later"))
+		On(names...).With(in.restoreFactor(), wait.EditSpec("Or first upgrade to Garage 2.3 or later"))
 }
 
 // checkKeepsTables blocks a migration on Garage 2.0. A node that has no layout for 20 seconds hands its buckets and
@@ -142,15 +148,15 @@ func (in Input) checkKeepsTables() wait.Wait {
 		return process.Health.IsFrom20
 	})
 	return GateSupported.If(len(names) > 0, "Garage 2.0 can delete all buckets and keys while it has no layout").
-		On(names...).With(restoreFactor, wait.EditSpec("Or first upgrade to Garage 2.1 or later"))
+		On(names...).With(in.restoreFactor(), wait.EditSpec("Or first upgrade to Garage 2.1 or later"))
 }
 
 func (in Input) checkSupported() wait.Wait {
 	switch {
 	case len(in.Pools.Specs) > 0:
-		return GateSupported.Closed("clusters with node-local pools cannot be migrated").With(restoreFactor)
+		return GateSupported.Closed("clusters with node-local pools cannot be migrated").With(in.restoreFactor())
 	case len(in.Sites) > 0:
-		return GateSupported.Closed("federated clusters cannot be migrated").With(restoreFactor)
+		return GateSupported.Closed("federated clusters cannot be migrated").With(in.restoreFactor())
 	case in.Image == "":
 		return GateSupported.Closed("the task Pods have no image").With(wait.Do("Set --operator-image on the operator"))
 	case in.Cluster.Spec.Replication.ConsistencyMode == v1beta2.ConsistencyDangerous && !in.forced():
@@ -167,42 +173,19 @@ func (in Input) checkRestartable(node observe.Node) wait.Wait {
 	switch {
 	case set == nil:
 		return GateSupported.Closed(node.Name()+" is not run by a StatefulSet").
-			With(restoreFactor, wait.Do("Or drain the node first"))
+			With(in.restoreFactor(), wait.Do("Or drain the node first"))
 	case !node.Gateway() && render.EphemeralVolume(set.Spec.Template.Spec) != "":
-		return GateSupported.Closed(node.Name() + " would lose the data on its EmptyDir").With(restoreFactor)
+		return GateSupported.Closed(node.Name() + " would lose the data on its EmptyDir").With(in.restoreFactor())
 	case node.IsSuspended():
 		return layout.NewAdvisor(in.Snapshot).CheckSuspended(node.Name(), node.WhySuspended())
-	case node.GarageNode.DeletionTimestamp != nil || node.DrainRequested() || node.CycleRequested() ||
-		observe.IsSurplus(in.Cluster, node.GarageNode):
+	case in.IsBeingRemoved(node):
 		return layout.GateTurn.Closed(node.Name() + " is being removed")
 	}
 
 	return wait.Wait{}
 }
 
-// checkEnoughNodes anticipates Garage's own checks, which would reject the new layout only after the old one is gone.
-func (in Input) checkEnoughNodes() wait.Wait {
-	nodes := storageNodes(in.Snapshot)
-	zones := map[string]bool{}
-	for _, node := range nodes {
-		zones[node.GarageNode.Status.Zone] = true
-	}
-
-	gate := layout.GateEnoughNodes
-	if in.Layout.Wanted || in.checkAllJoined().Blocks() {
-		gate = GateRoles
-	}
-	if factor := int(render.DesiredFactor(in.Cluster)); len(nodes) < factor {
-		return gate.Closedf("the layout has %d of the %d storage nodes that the factor needs", len(nodes), factor).
-			With(wait.EditSpec("Add nodes, or restore spec.replication.factor"))
-	}
-
-	return gate.If(len(zones) < int(in.Cluster.Spec.Replication.ZoneRedundancyMinZones),
-		fmt.Sprintf("the storage nodes are in %d zones", len(zones))).
-		With(wait.EditSpec("Lower zoneRedundancyMinZones or add nodes"))
-}
-
-// checkIdle blocks while another operation runs, or a node has yet to join, catch up or restart with the current spec.
+// checkIdle blocks while another operation runs, or a node has yet to start, catch up or restart with the current spec.
 func (in Input) checkIdle() wait.Wait {
 	state := arbiter.InProgress(in.Snapshot)
 	state.Layout.Pending = in.Layout.Wanted
@@ -210,7 +193,7 @@ func (in Input) checkIdle() wait.Wait {
 	if why := state.WhyCannotStart(arbiter.Migration); why != "" {
 		return layout.GateTurn.Closed(why)
 	}
-	if closed := in.checkAllJoined(); closed.Blocks() {
+	if closed := in.checkAllCanJoin(); closed.Blocks() {
 		return closed
 	}
 
@@ -232,18 +215,9 @@ func (in Input) checkIdle() wait.Wait {
 	})
 }
 
-func (in Input) checkAllJoined() wait.Wait {
-	for _, name := range in.DesiredNodes() {
-		if _, exists := in.Nodes.Get(name); !exists {
-			return in.inspect(GateRoles.Closed(name + " must join first").On(name))
-		}
-	}
-	return in.checkHaveRoles(in.Nodes)
-}
-
 func (in Input) checkPVCs() wait.Wait {
 	return firstOf(in.Nodes, func(node observe.Node) wait.Wait { return in.PVCProblems[node.Name()] }).
-		With(restoreFactor)
+		With(in.restoreFactor())
 }
 
 func (in Input) checkHaveRoles(nodes observe.Nodes) wait.Wait {
@@ -284,36 +258,10 @@ func (in Input) checkNoForeignNodes() wait.Wait {
 	switch {
 	case len(found) > 0:
 		return GateForeign.Closed("this GarageCluster cannot stop "+msgfmt.Names(slices.Sorted(maps.Keys(found)))).
-			With(restoreFactor, wait.Do("Or remove the edge gateways and other nodes that it does not manage"))
+			With(in.restoreFactor(), wait.Do("Or remove the edge gateways and other nodes that it does not manage"))
 	case len(in.Layout.Tombstones) > 0 && !in.forced():
 		return GateForeign.Closed("the layout has the roles in status.pendingGatewayTombstones").
 			With(wait.EditSpec("Set spec.layoutManagement.autoApply to remove them"), in.forceRemedy())
 	}
 	return wait.Wait{}
-}
-
-// sharedDiskRatio is how many times a node's capacity a file system may hold before it counts as shared.
-const sharedDiskRatio = 2
-
-// checkFreeSpace scales each data volume's usage by the ratio of the factors. It skips a file system that is much
-// larger than the node's capacity, because other workloads probably share it.
-func (in Input) checkFreeSpace() wait.Wait {
-	growth := float64(render.DesiredFactor(in.Cluster))/float64(render.Factor(in.Cluster)) - 1
-	capacities := map[adminapi.NodeID]uint64{}
-	for _, role := range in.Newest().Layout.Roles {
-		capacities[role.ID], _ = role.Capacity.Storage()
-	}
-
-	return forEach(GateSpace, storageNodes(in.Snapshot), func(node observe.Node) string {
-		process, _ := in.Processes.Verified(node).Get()
-		data, _ := process.Disks()
-		space, _ := data.Get()
-		fits := growth*float64(space.Total-space.Available) <= float64(space.Available)
-		shared := space.Total > sharedDiskRatio*capacities[process.ID]
-		hasRoom := process.FullDisk() == "" && (fits || shared)
-		if hasRoom || in.forced() {
-			return ""
-		}
-		return "has too little free space"
-	}).With(wait.EditSpec("Expand the volumes"), in.forceRemedy())
 }

@@ -26,9 +26,10 @@ func Preview(snap observe.Snapshot, layoutPlan layout.Plan) (steps preview.Steps
 
 	const anyImage = "operator" // a preview may not know the operator's image
 	in := Input{Snapshot: snap, Layout: layoutPlan, Image: anyImage}
-	checks := append(slices.Clip(specChecks), Input.checkNoForeignNodes, Input.checkFreeSpace)
+	checks := append(slices.Clip(specChecks),
+		Input.checkNoForeignNodes, Input.checkZones, Input.checkMinHealthy, Input.checkFreeSpace)
 	for _, closed := range wait.Check(in, checks...) {
-		if closed.Gate.NeedsUser() || closed.Gate == layout.GateEnoughNodes {
+		if closed.Gate.NeedsUser() {
 			steps.Note(preview.Blocked, wait.Describe(closed))
 		} else {
 			steps.Note(preview.Wait, closed.Cause)

@@ -27,9 +27,10 @@ func TestPreview(t *testing.T) {
 			want:   blocked,
 		},
 		"node is about to join": {
-			change: all(specFactor(4), request("factor=4"), func(in *Input) { in.Layout.Wanted = true }),
-			want:   []preview.Action{preview.Migrate, preview.Wait},
+			change: all(specFactor(4), request("factor=4"), replicas(1)),
+			want:   []preview.Action{preview.Migrate},
 		},
+		"too few nodes are added": {change: all(specFactor(5), request("factor=5"), replicas(1)), want: blocked},
 	} {
 		in := inputIn(v1beta2.FactorValidating, c.change)
 

@@ -260,7 +260,7 @@ func whyTaskRejected(in Input, dryRun func(observe.Node, *corev1.Pod) error) str
 	const dryRunPurgeID = "try" // the name of a task Pod needs an ID, which the migration gets only when it starts
 	cluster := in.Cluster.DeepCopy()
 	cluster.Status.FactorMigration.PurgeID = dryRunPurgeID
-	rejections := observe.Concurrently(members(in.Nodes), func(node observe.Node) string {
+	rejections := observe.Concurrently(members(in.Snapshot), func(node observe.Node) string {
 		rendered := in.Rendered[node.Name()]
 		if render.EphemeralMetadata(rendered.StatefulSet.Spec.Template.Spec) {
 			return ""

@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -132,7 +133,41 @@ type Holder struct {
 	Image string
 	// Node is the GarageNode, or nil if it does not exist yet.
 	Node *v1beta1.GarageNode
+	// Conversion is the state of a change of the node's database to the engine in the spec.
+	Conversion Conversion
+	// MetadataPVC is the name of the node's metadata PVC, or "".
+	MetadataPVC string
 }
+
+// A Conversion is the state of a change of the database engine, which the user makes with garage convert-db.
+type Conversion int
+
+const (
+	// NotConverted means that the user has not confirmed a conversion, or that the node still runs another engine.
+	NotConverted Conversion = iota
+	// Confirmed means that the node is stopped, and its metadata PVC is annotated with the engine in the spec.
+	Confirmed
+	// Started means that the node has a workload with that engine, which it gets only after a check of its files.
+	Started
+)
+
+// ConfirmConversion returns the remedy of confirming that the databases on the PVCs have been converted to the engine.
+func ConfirmConversion(engine v1beta2.DatabaseEngine, namespace string, pvcs ...string) wait.Remedy {
+	objects := lists.Map(pvcs, func(name string) client.Object { return consent.Object("pvc", namespace, name, nil) })
+	confirmation := consent.Consent{Key: v1beta2.AnnotationDatabaseEngine, Token: string(engine)}
+	return confirmation.RemedyFor("Or, if garage convert-db has succeeded, confirm the conversion", objects...)
+}
+
+// hasOtherEngine reports whether an earlier GarageCluster or GarageNode has recorded another engine than the spec has.
+func (h Holder) hasOtherEngine() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(h.records())), func(recorded Settings) bool {
+		return !h.wrote(recorded) && recorded.Engine != h.Next.Engine
+	})
+}
+
+// AwaitsCheck reports whether the node must not start until a check has found its converted database. The record keeps
+// the former engine until then.
+func (h Holder) AwaitsCheck() bool { return h.Conversion == Confirmed && h.hasOtherEngine() }
 
 // records returns the annotations that concern the node: its own, and those of other clusters for the same disks.
 func (h Holder) records() map[string]Settings {
@@ -184,6 +219,9 @@ func (h Holder) mismatch() (key, why string) {
 		if h.wrote(recorded) {
 			continue
 		}
+		if h.Conversion != NotConverted {
+			recorded.Engine = h.Next.Engine
+		}
 		if why := recorded.mismatch(h.Next); why != "" {
 			return key, why
 		}
@@ -219,18 +257,25 @@ func Check(holders []Holder) wait.Wait {
 		if why == "" || deleting {
 			continue
 		}
+
+		closed := GateMatch.Closedf("The data on %s %s %s", h.Kind, h.Object.GetName(), why).
+			With(wait.Do("Restore the previous setting, and recreate the object if the field is immutable"))
+		changed := "erased or converted"
+		if h.MetadataPVC != "" && h.Conversion == NotConverted && h.hasOtherEngine() {
+			closed = closed.With(ConfirmConversion(h.Next.Engine, h.Object.GetNamespace(), h.MetadataPVC))
+			changed = "erased"
+		}
+
 		forget := consent.Consent{On: h.Object, Key: key}.Withdraw(
-			"If you have erased or converted the node's disks, remove the record")
-		return GateMatch.Closedf("The data on %s %s %s", h.Kind, h.Object.GetName(), why).With(
-			wait.Do("Restore the previous setting, and recreate the object if the field is immutable"),
-			forget.Discarding(loss.Whole("the data on "+h.Kind, h.Object.GetName())))
+			"If you have " + changed + " the node's disks, remove the record")
+		return closed.With(forget.Discarding(loss.Whole("the data on "+h.Kind, h.Object.GetName())))
 	}
 	return wait.Wait{}
 }
 
 // changes returns the annotations to write, with nil for those to remove.
 func (h Holder) changes(cluster *v1beta2.GarageCluster) map[string]any {
-	if _, why := h.mismatch(); why != "" || !h.hadRole() {
+	if _, why := h.mismatch(); why != "" || !h.hadRole() || h.AwaitsCheck() {
 		return nil
 	}
 

@@ -163,3 +163,29 @@ func TestChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordKeepsItsEngineUntilTheConvertedNodeStarts(t *testing.T) {
+	for name, c := range map[string]struct {
+		conversion                      Conversion
+		blocked, awaitsCheck, rewritten bool
+	}{
+		"not confirmed": {conversion: NotConverted, blocked: true},
+		"confirmed":     {conversion: Confirmed, awaitsCheck: true},
+		"started":       {conversion: Started, rewritten: true},
+	} {
+		h := recreated(ownKey)
+		h.Node = member()
+		h.Next.Engine = "sqlite"
+		h.Conversion = c.conversion
+
+		if got := Check([]Holder{h}).Blocks(); got != c.blocked {
+			t.Errorf("%s: blocked = %t, want %t", name, got, c.blocked)
+		}
+		if got := h.AwaitsCheck(); got != c.awaitsCheck {
+			t.Errorf("%s: AwaitsCheck() = %t, want %t", name, got, c.awaitsCheck)
+		}
+		if got := len(h.changes(&v1beta2.GarageCluster{})) > 0; got != c.rewritten {
+			t.Errorf("%s: rewritten = %t, want %t", name, got, c.rewritten)
+		}
+	}
+}
