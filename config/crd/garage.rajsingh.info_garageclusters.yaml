@@ -7822,7 +7822,8 @@ spec:
             == oldSelf.spec.replication.factor && has(self.spec.storage) && self.spec.storage.replicas
             == oldSelf.spec.storage.replicas'
         - message: database.engine is immutable, because every node would start with
-            an empty database; create a new GarageCluster and copy the buckets
+            an empty database; convert the databases as in the guide Change from SQLite
+            to LMDB
           rule: '!(has(oldSelf.status) && (has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange)))
             || (has(self.spec.database) ? self.spec.database.engine : ''lmdb'') ==
             (has(oldSelf.spec.database) ? oldSelf.spec.database.engine : ''lmdb'')'

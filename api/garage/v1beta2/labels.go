@@ -49,6 +49,7 @@ const (
 	// recreated GarageCluster uses it to recognize those roles. It is removed once the PVC's data is no longer needed.
 	AnnotationClusterUID = "garage.rajsingh.info/cluster-uid"
 	// AnnotationDatabaseEngine records on a PVC the engine that wrote its metadata. Other engines cannot read it.
+	// Set it to the new engine after garage convert-db has succeeded.
 	AnnotationDatabaseEngine = "garage.rajsingh.info/database-engine"
 	// AnnotationRequestedClass records on a PVC the VolumeAttributesClass that the operator wrote last, so that it does
 	// not repeat a write that an older API server ignores.

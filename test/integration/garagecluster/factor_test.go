@@ -152,7 +152,7 @@ func TestOneNodeGrowsToThreeInOneLayoutVersion(t *testing.T) {
 	blocks := len(l.replicaCounts())
 	l.Must(l.mergePatch(l.cluster, "spec: {defaultNodeTags: [moved]}"))
 	l.awaitReady(l.cluster)
-	l.expectLayoutVersion(2, 1)
+	l.Expect(l.cluster.Status.LayoutVersion).To(gomega.HaveValue(gomega.BeEquivalentTo(2)))
 
 	l.Must(l.mergePatch(l.cluster, fmt.Sprintf("{metadata: {annotations: {%s: factor=3}}, "+
 		"spec: {replication: {factor: 3}, storage: {replicas: 3}}}", v1beta2.AnnotationPurgeClusterLayout)))

@@ -4,6 +4,7 @@ package garagecluster
 
 import (
 	"crypto/rand"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -639,7 +640,7 @@ func TestConvertedDatabaseStartsOnlyAfterItsCheck(t *testing.T) {
 	l.awaitReady(cluster)
 	identities := l.identities()
 	expectReadable := l.storeObject(render.PodName(onlyNode))
-	metadata := l.kubelet.Dir(render.PodName(onlyNode), "/data/metadata")
+	metadata := must.Return(filepath.EvalSymlinks(l.kubelet.Dir(render.PodName(onlyNode), "/data/metadata")))(t)
 	pvc := render.MetadataPVCName(onlyNode)
 	l.deleteAndWait(cluster)
 	l.waitDeleted("token")
