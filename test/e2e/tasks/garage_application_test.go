@@ -1,0 +1,66 @@
+//go:build linux && e2e
+
+package tasks_test
+
+import (
+	"context"
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/test/support/inventory"
+	"github.com/holdfast-dev/holdfast/test/support/must"
+)
+
+// applyGarageSample applies a file of config/samples.
+func (f *fixture) applyGarageSample(name string, replace ...string) {
+	f.Helper()
+	f.Must(f.Apply(f.Context(), f.Namespace, os.DirFS(f.Box.Root), "config/samples/"+name, replace...))
+}
+
+// startSingleGarage starts one node with the bucket "data" and the key "app".
+func (f *fixture) startSingleGarage() {
+	f.Helper()
+	f.applyGarageSample("garage-single-node.yaml")
+	f.Run("kubectl wait garagecluster/garage garagebucket/data garagekey/app --for=condition=Ready --timeout=10m")
+}
+
+func TestGarageApplicationInItsOwnNamespace(t *testing.T) {
+	f := start(t, "how-to/garage-clients.md")
+	aws := must.Return(f.Box.Program(f.Context(), "awscli", "aws"))(f)
+	f.Must(os.Symlink(aws, filepath.Join(f.Dir, "aws")))
+	f.startSingleGarage()
+	before := f.inventoryOfGarage("garage")
+
+	f.save("photos.yaml", "Create a bucket and a key")
+	f.Cleanup(func() { _, _ = f.Try("kubectl delete namespace photos --timeout=3m") }) // while its cluster still runs
+	f.follow("Create a bucket and a key")
+
+	commands := f.page.Section("Upload a file with the AWS CLI").Commands()
+	f.Run(commands[0] + " &")
+	f.Eventually(func() error { return dialLocally(f.Context(), "3900") }, time.Minute, time.Second).
+		Should(gomega.Succeed())
+	f.Expect(f.Run(commands[1])).To(gomega.HaveSuffix("hello\n"))
+
+	denied, err := f.Try("aws s3 ls s3://data")
+	f.Expect(err).To(gomega.HaveOccurred())
+	f.Expect(denied).To(gomega.ContainSubstring("AccessDenied"))
+	f.Expect(f.Run(`kubectl get secret -n photos s3 -o jsonpath='{.data.AWS_ENDPOINT_URL}' | base64 -d`)).
+		To(gomega.Equal(f.localize("http://garage.default.svc:3900")))
+
+	after := f.inventoryOfGarage("garage")
+	f.Expect(after).To(gomega.HaveKey("garage/bucket/photos/hello.txt/object"))
+	f.Expect(inventory.Diff(before, after)).NotTo(gomega.MatchRegexp(`(?m)^(missing|changed) `))
+}
+
+func dialLocally(ctx context.Context, port string) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort("127.0.0.1", port))
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
