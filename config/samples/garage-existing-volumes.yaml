@@ -9,6 +9,8 @@ spec:
     factor: 1 # replication_factor in the old garage.toml
   database:
     engine: lmdb # db_engine
+  blocks:
+    size: 1Mi # block_size
   s3Api:
     region: garage # s3_region
   storage:
