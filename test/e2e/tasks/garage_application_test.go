@@ -29,7 +29,7 @@ func (f *fixture) startSingleGarage() {
 	f.Run("kubectl wait garagecluster/garage garagebucket/data garagekey/app --for=condition=Ready --timeout=10m")
 }
 
-func TestGarageApplicationInItsOwnNamespace(t *testing.T) {
+func TestGuideGivesAnApplicationABucket(t *testing.T) {
 	f := start(t, "how-to/garage-clients.md")
 	aws := must.Return(f.Box.Program(f.Context(), "awscli", "aws"))(f)
 	f.Must(os.Symlink(aws, filepath.Join(f.Dir, "aws")))

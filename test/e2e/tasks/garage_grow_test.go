@@ -4,7 +4,6 @@ package tasks_test
 
 import (
 	"bytes"
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -26,7 +25,7 @@ const (
 	garageObjects    = 100
 )
 
-func TestGarageGrowsFromOneNodeToThree(t *testing.T) {
+func TestGuideGrowsGarageToThreeNodes(t *testing.T) {
 	f := start(t, garageGrowthPage)
 	f.startSingleGarage()
 	f.fillGarageBucket()
@@ -38,8 +37,8 @@ func TestGarageGrowsFromOneNodeToThree(t *testing.T) {
 	f.expectGarageHasGrown(before, "garage-storage-0")
 }
 
-// TestGarageOnAnExistingVolumeChangesToLMDBAndGrows starts from a plain Deployment with SQLite.
-func TestGarageOnAnExistingVolumeChangesToLMDBAndGrows(t *testing.T) {
+// TestGuideConvertsAndGrowsAnExistingGarage starts from a plain Deployment with SQLite.
+func TestGuideConvertsAndGrowsAnExistingGarage(t *testing.T) {
 	f := start(t, garageGrowthPage)
 	image := images.QuickGarage(f.Box)
 	f.replace(images.GarageServer("2.5.0"), image)
@@ -97,9 +96,8 @@ func (f *fixture) uploadToGarage(name string, size int) {
 	api, bucket, err := (&clients.Clients{Test: f.Test, KeySecret: "app"}).S3(f.Context())
 	f.Must(err)
 
-	content := make([]byte, size)
-	_, _ = rand.Read(content) // never fails
-	_, err = api.PutObject(f.Context(), &s3.PutObjectInput{Bucket: bucket, Key: &name, Body: bytes.NewReader(content)})
+	content := bytes.NewReader(randomBytes(size))
+	_, err = api.PutObject(f.Context(), &s3.PutObjectInput{Bucket: bucket, Key: &name, Body: content})
 	f.Must(err)
 }
 
