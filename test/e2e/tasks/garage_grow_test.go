@@ -41,7 +41,7 @@ func TestGuideGrowsGarageToThreeNodes(t *testing.T) {
 func TestGuideConvertsAndGrowsAnExistingGarage(t *testing.T) {
 	f := start(t, garageGrowthPage)
 	image := images.QuickGarage(f.Box)
-	f.replace(images.GarageServer("2.5.0"), image)
+	f.replace(images.GarageServer("2.5.0"), image, "garagecluster NAME", "garagecluster garage")
 	f.deployPlainGarage(image)
 	f.fillGarageBucket()
 	f.Run("kubectl delete deployment/garage service/garage --cascade=foreground")

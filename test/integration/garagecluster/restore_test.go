@@ -4,7 +4,6 @@ package garagecluster
 
 import (
 	"crypto/rand"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -640,7 +639,6 @@ func TestConvertedDatabaseStartsOnlyAfterItsCheck(t *testing.T) {
 	l.awaitReady(cluster)
 	identities := l.identities()
 	expectReadable := l.storeObject(render.PodName(onlyNode))
-	metadata := must.Return(filepath.EvalSymlinks(l.kubelet.Dir(render.PodName(onlyNode), "/data/metadata")))(t)
 	pvc := render.MetadataPVCName(onlyNode)
 	l.deleteAndWait(cluster)
 	l.waitDeleted("token")
@@ -653,7 +651,7 @@ func TestConvertedDatabaseStartsOnlyAfterItsCheck(t *testing.T) {
 	l.expectNoStart("has no db.lmdb")
 
 	program := must.Return(realgarage.Default())(t)
-	l.Must(program.ConvertToLMDB(t.Context(), metadata))
+	l.Must(program.ConvertToLMDB(t.Context(), l.kubelet.ClaimDir(pvc)))
 	for _, check := range l.labelled(&corev1.PodList{}) {
 		l.Must(l.Client.Delete(t.Context(), check))
 	}
