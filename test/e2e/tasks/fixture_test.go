@@ -38,7 +38,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-var shard = &framework.Shard{Name: "e2e-tasks", Concurrency: 3}
+var shard = &framework.Shard{Name: "e2e-tasks", Concurrency: 6}
 
 func TestMain(m *testing.M) { framework.Main(m) }
 
