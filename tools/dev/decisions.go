@@ -19,7 +19,8 @@ var (
 		`^internal/(\w+/cluster|nats/health/(settled|replicas)|garage/resources/emptying` +
 			`|rook/(replace|capacity|degraded|disks|rookapi)|kit/(autorecovery|fact)` +
 			`|backup/(retention|overwrite|keyplan)|nats/agent/scrub/excuse|nats/shared/grants` +
-			`|nats/resources/auth/revocation|nats/resources/jetstream/(config|discard|lifecycle|placement))/`,
+			`|nats/resources/auth/revocation|nats/resources/jetstream/(config|discard|lifecycle|placement))/` +
+			`|^internal/garage/clients/adminapi/statistics_text\.go$`,
 	)
 	// wiringPackages includes the files that run in an init container.
 	wiringPackages = regexp.MustCompile(`/controller/|/storecheck/(disk|repair|trim)\.go`)

@@ -80,7 +80,7 @@ func command(t *testing.T, box *toolbox.Box, config Config, console io.Writer) *
 	qemu := exec.CommandContext(t.Context(), libraries+"/ld-linux-x86-64.so.2", "--library-path", libraries,
 		vm+"/usr/bin/qemu-system-x86_64", "-L", vm+"/usr/share/qemu", "-L", vm+"/usr/share/seabios",
 		"-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot",
-		"-accel", "kvm", "-accel", "tcg,thread=multi", "-cpu", "Westmere", "-smp", "2", "-m", "4096",
+		"-accel", "tcg,thread=multi", "-cpu", "Westmere", "-smp", "2", "-m", "4096",
 		"-kernel", sh(t, "ls %q/boot/vmlinuz-*", vm), "-initrd", dir+"/initramfs",
 		// Without address randomization, QEMU can reuse translated code across processes. The TSC is the only clock
 		// that is cheap to emulate.
