@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -116,6 +117,11 @@ func (r *Recovery) createPrerequisites(ctx context.Context, schedule *v1alpha1.H
 
 	for _, secret := range schedule.Spec.Job.ImagePullSecrets {
 		needed = append(needed, "Secret/"+secret.Name)
+	}
+	for _, m := range r.Manifests { // the chart's podDefaults can name any of them
+		if m.GetKind() == "Secret" && m.Object["type"] == string(corev1.SecretTypeDockerConfigJson) {
+			needed = append(needed, "Secret/"+m.GetName())
+		}
 	}
 	for _, name := range needed {
 		for _, m := range r.Manifests {
