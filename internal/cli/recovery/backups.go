@@ -279,8 +279,10 @@ func (r *Recovery) restore(ctx context.Context, f folder) error {
 	if err := r.Follow(ctx, restore); err != nil {
 		return err
 	}
+	// An item's problem is access that only an administrator can grant again. A later attempt cannot tell whether that
+	// has happened, so it only repeats the warning.
 	for _, item := range restore.Status.Items {
-		if item.Problem != "" { // such as access that only an administrator can grant again
+		if item.Problem != "" && earlier.Status.Phase != v1alpha1.PhaseCompleted {
 			r.problems = append(r.problems, item.Source+"/"+item.Name+": "+item.Problem)
 		}
 	}

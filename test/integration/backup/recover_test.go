@@ -114,7 +114,8 @@ func TestRecover(t *testing.T) {
 	expect(command+" --rehearsal <<< old", cli.ExitNo, "a rehearsal does not write")
 	f.Expect(f.Exists(schedule, "nightly") || f.Exists("Secret", "removed")).To(gomega.BeFalse())
 	f.Expect(env.Get(f, "kept", &corev1.Secret{}).Data["access-key-id"]).To(gomega.Equal(kept.Data["access-key-id"]))
-	expect(command+" <<< old", 0, "demo/photos 1 of 1")
+	expect(command+" <<< old", cli.ExitNo, "demo/photos 1 of 1", "Missing demo/photos: a Garage administrator must",
+		"Applying the schedules")
 	f.Expect(must.Return(f.admin.GetBucketByAlias(ctx, "photos"))(f).Website.Enabled).To(gomega.BeFalse())
 	expect(command+" --previous-cluster old", 0, "has done this")
 	f.await(f.home, backup, "once", v1alpha1.ReasonSkipped)
