@@ -95,6 +95,7 @@ func (term *Terminal) Try(command string) (string, error) {
 	shell.Dir = term.Dir
 	shell.Env = []string{
 		"HOME=" + term.Dir, "KUBECONFIG=" + filepath.Join(term.Dir, ".kubeconfig"),
+		"XDG_CONFIG_HOME=" + filepath.Join(term.Dir, ".config"), // the nats CLI ignores HOME
 		"PATH=" + term.Dir + ":" + filepath.Dir(term.kubectl) + ":" + os.Getenv("PATH"),
 	}
 	shell.Stdin = strings.NewReader(term.Input + "\n")

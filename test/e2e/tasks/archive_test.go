@@ -5,6 +5,7 @@ package tasks_test
 import (
 	"bytes"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
 
@@ -138,7 +140,12 @@ func (f *fixture) publishRandom(js jetstream.JetStream, subject string, count in
 func (f *fixture) acknowledge(consumer jetstream.Consumer, count int) (sequence uint64) {
 	f.Helper()
 	for range count {
-		message := must.Return(consumer.Next())(f)
+		message, err := consumer.Next()
+		// The client's server can learn of a new consumer's subscription later than the client learns of the consumer.
+		if errors.Is(err, nats.ErrNoResponders) && time.Since(consumer.CachedInfo().Created) < time.Minute {
+			f.Eventually(func() error { message, err = consumer.Next(); return err }, time.Minute).Should(gomega.Succeed())
+		}
+		f.Must(err)
 		f.Must(message.DoubleAck(f.Context()))
 		sequence = must.Return(message.Metadata())(f).Sequence.Stream
 	}

@@ -93,7 +93,7 @@ func TestDecide(t *testing.T) {
 			cause:  "still in use by Pod repair",
 		},
 		"stopped while a peer is behind": {
-			state: Stopped, change: peerBehind, gates: []wait.Gate{gateReturned}, cause: "Keep its data, because b",
+			state: Stopped, change: peerBehind, gates: []wait.Gate{gateReturned}, cause: "service. Keep its data, because b",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

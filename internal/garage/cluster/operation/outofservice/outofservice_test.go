@@ -1,6 +1,7 @@
 package outofservice
 
 import (
+	"slices"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -12,6 +13,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
 // requestedMember returns a cluster that requests the stop of its pool member, which has the node ID "a".
@@ -71,6 +74,39 @@ func TestMemberIsDownOnlyIfNothingShowsItRunning(t *testing.T) {
 
 		if got := stateOf(snap, node); got != tc.want {
 			t.Errorf("%s: state = %d, want %d", name, got, tc.want)
+		}
+	}
+}
+
+func TestPreview(t *testing.T) {
+	terminating := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &metav1.Time{}}}
+	for name, tc := range map[string]struct {
+		request    string
+		factor     int32
+		pod        *corev1.Pod
+		wasStopped bool
+		want       []preview.Action
+	}{
+		"no request":     {factor: 3, pod: &corev1.Pod{}},
+		"withdrawn":      {factor: 3, wasStopped: true, want: []preview.Action{preview.Update}},
+		"no such member": {request: "ssd/other", factor: 3, want: []preview.Action{preview.Blocked}},
+		"two replicas":   {request: "ssd/worker", factor: 2, want: []preview.Action{preview.Blocked}},
+		"down":           {request: "ssd/worker", factor: 3, pod: &corev1.Pod{}, want: []preview.Action{preview.Stop}},
+		"stopping":       {request: "ssd/worker", factor: 3, pod: terminating, want: []preview.Action{preview.Caution}},
+		"stopped":        {request: "ssd/worker", factor: 3, wasStopped: true, want: []preview.Action{preview.Caution}},
+	} {
+		cluster, member := requestedMember()
+		cluster.Annotations[v1beta2.AnnotationOutOfService] = tc.request
+		cluster.Spec.Replication.Factor = tc.factor
+		if tc.wasStopped {
+			member.Status.Conditions = []metav1.Condition{{Type: v1beta1.ConditionOutOfService, Status: metav1.ConditionTrue}}
+		}
+
+		steps := Preview(observe.Snapshot{Cluster: cluster, Nodes: observe.Nodes{{GarageNode: member, Pod: tc.pod}}})
+
+		got := lists.Map(steps, func(step preview.Step) preview.Action { return step.Action })
+		if !slices.Equal(got, tc.want) {
+			t.Errorf("%s: actions = %v, want %v", name, got, tc.want)
 		}
 	}
 }
