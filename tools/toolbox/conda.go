@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,17 +28,40 @@ type Conda struct {
 const InstallMicromamba = `"${SHELL}" <(curl -L https://micro.mamba.pm/install.sh)`
 
 // findConda returns the path of a conda client, or "" if there is none or prebuilt tools are disabled.
-func findConda() string {
+//
+// The installer of micromamba does not add it to PATH. It defines a shell function and MAMBA_EXE, and sudo drops both,
+// so the last resort is the installer's default directory in each of the home directories.
+func findConda(homes ...string) string {
 	if os.Getenv("HOLDFAST_PREBUILT") == "0" {
 		return ""
 	}
-	for _, name := range []string{"micromamba", "mamba", "conda"} {
-		if path, err := exec.LookPath(name); err == nil {
+	candidates := []string{"micromamba", "mamba", "conda", os.Getenv("MAMBA_EXE")}
+	for _, home := range homes {
+		candidates = append(candidates, filepath.Join(home, ".local", "bin", "micromamba"))
+	}
+	for _, candidate := range candidates {
+		if path, err := exec.LookPath(candidate); err == nil {
 			return path
 		}
 	}
 	return ""
 }
+
+// homeDirs returns the home directories of the current user and of the user who ran sudo, as far as they are known.
+func homeDirs() []string {
+	var homes []string
+	if home, err := os.UserHomeDir(); err == nil {
+		homes = append(homes, home)
+	}
+	if invoker, err := user.Lookup(os.Getenv("SUDO_USER")); err == nil {
+		homes = append(homes, invoker.HomeDir)
+	}
+	return homes
+}
+
+// lacksPrebuilt reports whether conda-forge lacks the local cluster's tools for a platform. It is false for systems
+// other than Linux, which run no local cluster and only install tools such as Helm.
+func lacksPrebuilt(goos, goarch string) bool { return goos == "linux" && goarch != "amd64" }
 
 func (b *Box) condaPrefix(c *Conda) string {
 	pins := strings.Join(slices.Concat(c.Packages, c.PyPI), "+")
@@ -85,13 +109,17 @@ func installPyPI(ctx context.Context, prefix string, pins []string) error {
 	return nil
 }
 
-// SuggestConda tells the user, once, how to avoid the source builds. It prints nothing if a conda client is in use.
+// SuggestConda tells the user, once, that tools are built from source, and how to avoid that where it is possible. It
+// prints nothing if prebuilt tools are in use.
 func (b *Box) SuggestConda(out io.Writer) {
 	if b.Prebuilt() {
 		return
 	}
 	b.hint.Do(func() {
-		fmt.Fprintf(out, "Tools are built from source, which can take 30 minutes the first time. "+
-			"To download prebuilt ones instead, install micromamba:\n  %s\n", InstallMicromamba)
+		advice := "To download prebuilt ones instead, install micromamba:\n  " + InstallMicromamba
+		if b.preferSource {
+			advice = "Prebuilt ones are available only for x86-64."
+		}
+		fmt.Fprintln(out, "Tools are built from source, which can take 30 minutes the first time.", advice)
 	})
 }

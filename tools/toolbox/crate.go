@@ -115,7 +115,7 @@ func (b *Box) cargoCommand(ctx context.Context, args ...string) (*exec.Cmd, erro
 	var minor int
 	version, _ := exec.CommandContext(ctx, program, "--version").Output()
 	_, _ = fmt.Sscanf(string(version), "cargo 1.%d", &minor)
-	if isUsable := minor >= minimumRust && (Need{Command: "gcc"}).met(); isUsable || !b.Prebuilt() {
+	if isUsable := minor >= minimumRust && (Need{Command: "gcc"}).met(); isUsable || !b.hasConda() {
 		return exec.CommandContext(ctx, program, args...), nil
 	}
 	bin, err := b.Bin(ctx, rust)

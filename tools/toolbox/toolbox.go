@@ -1,6 +1,7 @@
 // Package toolbox provides the pinned third-party programs that make targets and tests use. A tool is prepared on
-// first use and cached outside the checkout. It is installed from conda-forge when micromamba, mamba or conda is on
-// PATH and a build exists there. Otherwise it is compiled from the module under tools/ that pins it.
+// first use and cached outside the checkout. It is installed from conda-forge when micromamba, mamba or conda is
+// installed and a build exists there. Otherwise it is compiled from the module under tools/ that pins it. On Linux
+// other than x86-64, only the tools that have no such module come from conda-forge.
 //
 // Environment:
 //
@@ -16,6 +17,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -36,7 +38,9 @@ type Box struct {
 	Warnings io.Writer
 
 	kubernetes string
-	hint       sync.Once
+	// preferSource limits the conda client to the tools that have no source build.
+	preferSource bool
+	hint         sync.Once
 	// replaced has the names of the tools whose fallback is in use.
 	replaced sync.Map
 }
@@ -47,7 +51,14 @@ func New(dir string, progress io.Writer) (*Box, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Box{Root: root, Cache: os.Getenv("HOLDFAST_CACHE"), Conda: findConda(), Progress: progress, Warnings: os.Stderr}
+	b := &Box{
+		Root:         root,
+		Cache:        os.Getenv("HOLDFAST_CACHE"),
+		Conda:        findConda(homeDirs()...),
+		Progress:     progress,
+		Warnings:     os.Stderr,
+		preferSource: lacksPrebuilt(runtime.GOOS, runtime.GOARCH),
+	}
 
 	if b.Cache == "" {
 		base, err := os.UserCacheDir()
@@ -68,8 +79,10 @@ func New(dir string, progress io.Writer) (*Box, error) {
 	return b, nil
 }
 
-// Prebuilt reports whether conda-forge builds can be installed.
-func (b *Box) Prebuilt() bool { return b.Conda != "" }
+// Prebuilt reports whether conda-forge builds are used instead of source builds.
+func (b *Box) Prebuilt() bool { return b.hasConda() && !b.preferSource }
+
+func (b *Box) hasConda() bool { return b.Conda != "" }
 
 // KubernetesVersion returns the selected Kubernetes version, such as "1.34.3".
 func (b *Box) KubernetesVersion() string {
@@ -95,14 +108,15 @@ func (b *Box) resolve(name string) (Tool, error) {
 	tool := tools[i]
 
 	// The prebuilt etcd is much older than the one that the source build of Kubernetes is released with.
-	if !b.Prebuilt() || name == "etcd" && b.KubernetesVersion() == SourceKubernetes {
+	needsNewEtcd := name == "etcd" && b.KubernetesVersion() == SourceKubernetes
+	if !b.hasConda() || needsNewEtcd || b.preferSource && tool.hasSource() {
 		tool.Conda = nil
 	}
 	if tool.Conda == nil && !tool.hasSource() {
 		return Tool{}, fmt.Errorf("%s is only available from conda-forge: unset HOLDFAST_PREBUILT and "+
 			"install micromamba with: %s", name, InstallMicromamba)
 	}
-	installsRust := tool.Crate != nil && b.Prebuilt()
+	installsRust := tool.Crate != nil && b.hasConda()
 	if tool.Conda != nil || installsRust {
 		tool.Needs = nil
 	}

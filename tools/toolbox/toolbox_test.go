@@ -44,6 +44,7 @@ func TestToolSelection(t *testing.T) {
 				t.Fatal(err)
 			}
 			box.Conda = c.conda
+			box.preferSource = lacksPrebuilt("linux", "amd64")
 
 			tool, err := box.resolve(c.tool)
 			if err != nil {

@@ -10,7 +10,7 @@ import (
 type Tool struct {
 	// Name identifies the tool. Tools with several versions are named "tool/version".
 	Name string
-	// Conda is the prebuilt form, which is preferred when a conda client is on PATH.
+	// Conda is the prebuilt form, which is preferred when a conda client is installed.
 	Conda *Conda
 
 	// Source is the directory under tools/ with the go.mod or Cargo.lock that pins the source. It defaults to Name.
