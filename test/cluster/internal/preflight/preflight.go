@@ -108,22 +108,36 @@ func checkInotify(nodes int) error {
 	if err != nil {
 		return err
 	}
-	descriptors, err := filepath.Glob("/proc/[0-9]*/fd/*")
+	used, err := countInotify("/proc", os.Geteuid())
 	if err != nil {
 		return err
 	}
-	used := 0
-	for _, descriptor := range descriptors {
-		if target, err := os.Readlink(descriptor); err == nil && target == "anon_inode:inotify" {
-			used++
-		}
-	}
 	if need := hub + perNode*nodes + spare; used+need > limit {
-		return fmt.Errorf("the inotify instance limit is %d, %d are in use and this cluster needs %d: remove "+
+		return fmt.Errorf("the inotify instance limit is %d, root uses %d and this cluster needs %d: remove "+
 			"another cluster, or run sysctl fs.inotify.max_user_instances=%d",
 			limit, used, need, used+need+limit)
 	}
 	return nil
+}
+
+// countInotify returns the number of inotify instances in the processes of one user.
+func countInotify(proc string, uid int) (int, error) {
+	descriptors, err := filepath.Glob(filepath.Join(proc, "[0-9]*", "fd", "*"))
+	if err != nil {
+		return 0, err
+	}
+	used := 0
+	for _, descriptor := range descriptors {
+		if target, err := os.Readlink(descriptor); err != nil || target != "anon_inode:inotify" {
+			continue
+		}
+		// The process directory belongs to the effective user. Its entries can belong to root instead.
+		process, err := os.Stat(filepath.Dir(filepath.Dir(descriptor)))
+		if err == nil && int(process.Sys().(*syscall.Stat_t).Uid) == uid {
+			used++
+		}
+	}
+	return used, nil
 }
 
 func checkDisk(dir string) error {
