@@ -23,6 +23,10 @@ const PauseImage = "registry.k8s.io/pause:3.10.2"
 // searchPath is the default PATH plus "/", where the binaries are. Probes and preStop hooks call them by name.
 const searchPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/"
 
+// releaseLargeBuffers makes glibc return freed buffers of 1 MiB or more to the kernel. Otherwise Garage keeps those of
+// each admin token hash, and exceeds a memory limit of 512 MiB while idle. The upstream image uses musl instead.
+const releaseLargeBuffers = "MALLOC_MMAP_THRESHOLD_=1048576"
+
 // Image groups. GarageFastClock holds the short-delay Garage build and the operator with an accelerated clock.
 const (
 	NATS            = "nats"
@@ -45,8 +49,10 @@ type source struct {
 	launcher []string
 	// command is set if the upstream image has a CMD and no ENTRYPOINT.
 	command []string
-	user    string
-	ports   []string
+	// env has further environment variables, as "NAME=value".
+	env   []string
+	user  string
+	ports []string
 	// system is the image's group, or empty if every group needs it.
 	system string
 	// arch is the target GOARCH. It defaults to the host's.
@@ -86,7 +92,7 @@ func sources() []source {
 			program: "garage-operator", user: unprivileged, system: GarageFastClock,
 		},
 		{
-			ref: ShortDelayGarage(), tool: toolbox.GarageShortDelay,
+			ref: ShortDelayGarage(), tool: toolbox.GarageShortDelay, env: []string{releaseLargeBuffers},
 			program: "garage", command: []string{"/garage", "server"}, system: GarageFastClock,
 		},
 		{
@@ -138,7 +144,7 @@ func onRequest() []source {
 func garageSource(version string) source {
 	return source{
 		ref: GarageServer(version), tool: toolbox.GarageServer(version), program: "garage",
-		command: []string{"/garage", "server"}, system: Garage,
+		command: []string{"/garage", "server"}, env: []string{releaseLargeBuffers}, system: Garage,
 	}
 }
 
@@ -275,6 +281,7 @@ func (s source) write(dir, program string) (string, error) {
 func (s source) image(program string) image {
 	entry := "/" + s.program
 	config := v1.Config{Entrypoint: []string{entry}, Env: []string{searchPath}, WorkingDir: "/", User: s.user}
+	config.Env = append(config.Env, s.env...)
 	if s.command != nil {
 		config.Entrypoint = nil
 		config.Cmd = s.command

@@ -237,6 +237,15 @@ func TestEveryNATSVersionHasAnImage(t *testing.T) {
 	}
 }
 
+func TestEveryGarageImageReleasesLargeBuffers(t *testing.T) {
+	for _, s := range append(sources(), onRequest()...) {
+		env := s.image("program").Config.Env
+		if want := s.program == "garage"; slices.Contains(env, releaseLargeBuffers) != want {
+			t.Errorf("%s has the environment %q, want %s: %t", s.ref, env, releaseLargeBuffers, want)
+		}
+	}
+}
+
 func script(t *testing.T, content string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "program")
