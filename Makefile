@@ -3,6 +3,9 @@ MAKEFLAGS += --no-print-directory
 .DEFAULT_GOAL := help
 
 ifeq ($(shell command -v go),)
+ifdef SUDO_USER
+$(error go is not on the PATH that sudo sets: install Go 1.26.8 or newer, and run sudo env "PATH=$$PATH" make $(MAKECMDGOALS))
+endif
 $(error Go 1.26.8 or newer is required: install it from https://go.dev/dl or with "micromamba install -c conda-forge go")
 endif
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/test/cluster/images"
+	"github.com/holdfast-dev/holdfast/test/cluster/internal/handover"
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/initd"
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
@@ -87,6 +88,18 @@ func (c *Cluster) Kubeconfig() string { return c.state.Path("kubeconfig") }
 
 // Kubectl returns the path of a kubectl that matches the cluster's version.
 func (c *Cluster) Kubectl() string { return c.state.Program(toolbox.Kubernetes, "kubectl") }
+
+// HandOver copies the kubeconfig, kubectl and further programs to UserDir, for the user who ran sudo. No other user
+// except root can access them. Call it once.
+func (c *Cluster) HandOver(programs ...string) error {
+	return handover.Copy(c.UserDir(), append([]string{c.Kubeconfig(), c.Kubectl()}, programs...)...)
+}
+
+// UserDir returns the directory that HandOver creates. Down removes it.
+func (c *Cluster) UserDir() string { return c.state.Path("user") }
+
+// UserKubeconfig returns the path of the kubeconfig in UserDir.
+func (c *Cluster) UserKubeconfig() string { return filepath.Join(c.UserDir(), "kubeconfig") }
 
 // Logs returns the directory of the component logs.
 func (c *Cluster) Logs() string { return c.state.Path("logs") }

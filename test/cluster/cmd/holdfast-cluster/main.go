@@ -64,12 +64,16 @@ func up(name *string) *cobra.Command {
 			}
 			config.Name = *name
 			config.Progress = c.ErrOrStderr()
+			syscall.Umask(0o022) // the user who ran sudo must be able to reach the cluster's UserDir
 			created, err := cluster.Up(c.Context(), config)
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s is up. Next:\n  export KUBECONFIG=%s\n  %s get nodes\n",
-				created.KubernetesVersion(), created.Kubeconfig(), created.Kubectl())
+			if err := created.HandOver(); err != nil {
+				return err
+			}
+			fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s is up. Next:\n  export KUBECONFIG=%s\n  %s/kubectl get nodes\n",
+				created.KubernetesVersion(), created.UserKubeconfig(), created.UserDir())
 			return nil
 		},
 	}

@@ -57,20 +57,28 @@ func run(config cluster.Config, system, build string, replace bool) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	down := "make down"
+	if os.Getenv("SUDO_UID") != "" {
+		down = `sudo env "PATH=$PATH" ` + down
+	}
 	if config.Name != cluster.DefaultName {
 		down += " ARGS=--name=" + config.Name
 	}
 	if existing, err := cluster.Open(config.Name); err == nil && existing.Started() && !replace {
 		return fmt.Errorf("cluster %s is already running with KUBECONFIG=%s; to start over, first run: %s",
-			config.Name, existing.Kubeconfig(), down)
+			config.Name, existing.UserKubeconfig(), down)
 	}
 	nats := framework.NATSWithAllControllers()
 	garage := framework.GarageQuick()
 	if build == fromSource {
 		garage = framework.Garage()
 	}
+	syscall.Umask(0o022) // the user who ran sudo must be able to reach the cluster's UserDir
 	env, err := framework.Up(ctx, config, nats, garage)
 	if err != nil {
+		return err
+	}
+	fmt.Println("building the kubectl plugin")
+	if err := handOver(ctx, env); err != nil {
 		return err
 	}
 	fmt.Println("building the images and installing the operators")
@@ -89,6 +97,19 @@ func run(config cluster.Config, system, build string, replace bool) error {
 
 	c := env.Cluster
 	image := garage.GarageImage(env.Box)
-	fmt.Printf(nextSteps, c.KubernetesVersion(), image, c.Kubeconfig(), filepath.Dir(c.Kubectl()), down)
+	fmt.Printf(nextSteps, c.KubernetesVersion(), image, c.UserKubeconfig(), c.UserDir(), down)
 	return nil
+}
+
+// handOver gives the kubeconfig, kubectl and the plugin to the user who ran sudo.
+func handOver(ctx context.Context, env *framework.Env) error {
+	dir, err := os.MkdirTemp("", "holdfast-plugin-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	if _, err := env.BuildPlugin(ctx, dir); err != nil {
+		return err
+	}
+	return env.Cluster.HandOver(filepath.Join(dir, "kubectl-holdfast"))
 }
