@@ -524,6 +524,17 @@ func TestKeptPVCIsOfferedUpOnlyIfTheOtherRecoveryIsStuck(t *testing.T) {
 	}
 }
 
+func TestNoRepairIsOfferedForAnLMDBMapThatDoesNotFit(t *testing.T) {
+	for log, want := range map[string]bool{"panic": true, "OutOfMemory error while trying to open LMDB database": false} {
+		in := healthy()
+		all(crashed(log), unseenFor(3600))(in)
+		plan := Decide(*in)
+		if waits := plan.Waits(); wait.Has(waits, gateReachable) != want {
+			t.Errorf("%s: the waits are %v, want %s: %t", log, wait.Names(waits), gateReachable.Name, want)
+		}
+	}
+}
+
 func TestAdviceForACrashAfterARepair(t *testing.T) {
 	repairedFrom := func(snapshot string) change {
 		return all(crashed("panic"), annotated(2, v1beta2.AnnotationRepairMetadata, "token"), func(in *Input) {

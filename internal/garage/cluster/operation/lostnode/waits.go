@@ -130,6 +130,7 @@ func (d *decision) diagnose(node observe.Node) {
 		d.report(node, gateData.Closed(data).With(d.refillRemedy(node)))
 	case node.Refusal.Blocks(): // nothing suggests a loss, and a replacement would be refused too
 	case node.DeadHost.Blocks(): // its volumes are intact, and the status says how to free them
+	case node.HostProblem() != "": // its volumes are intact, and the status names the field to change
 	case d.isPoolPodStarting(node):
 	case d.isUnreachable(id) && !metadatarepair.Wait(d.Snapshot, node, d.Now).Blocks():
 		w := gateReachable.Closed(name + " has been down for ten minutes").With(node.Inspect())

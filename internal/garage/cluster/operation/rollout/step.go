@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -205,7 +206,7 @@ func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node ob
 		Revision:    annotatedRevision(pod.Annotations),
 		Ready:       node.Ready(),
 		Terminating: pod.DeletionTimestamp != nil,
-		Why:         pods.NotReadyReason(pod),
+		Why:         cmp.Or(node.HostProblem(), pods.NotReadyReason(pod)),
 	}
 
 	if owner := metav1.GetControllerOf(pod); owner != nil {
