@@ -48,33 +48,31 @@ markdown_extensions:
           format: !!python/name:pymdownx.superfences.fence_code_format
 
 nav:
-  - Home:
+  - Core manual:
       - Overview: README.md
-      - features.md
-      - Comparison: comparison.md
-      - demo.md
-      - getting-started.md
-      - practice.md
-      - how-to/sizing.md
-      - production-checklist.md
-      - guarantees.md
-      - failures.md
-      - help.md
-      - glossary.md
-      - benchmarks.md
-      - Security: repository/SECURITY.md
-      - Changelog: repository/CHANGELOG.md
-  - Ordinary tasks:
-      - Install from a clone: install.md
-      - Give an application a bucket and a key: how-to/garage-clients.md
-      - Give an application a NATS login and a stream: how-to/nats-clients.md
-      - Grow from one NATS server to three: how-to/nats-scale.md
-      - Grow from one Garage node to three: how-to/garage-replication-factor.md
-      - Expand a full volume: how-to/expand-volumes.md
-      - Replace a dead disk: how-to/replace-disk.md
-      - Reboot or upgrade every Node: how-to/node-maintenance.md
-      - Replace the disk of a Ceph OSD: how-to/rook-replace-osd.md
-      - Recover everything from backups: how-to/disaster-recovery.md
+      - Start here:
+          - getting-started.md
+          - concepts/garage.md
+          - concepts/nats.md
+          - how-to/kubectl-plugin.md
+      - Ten ordinary tasks:
+          - Install from a clone: install.md
+          - Give an application a bucket and a key: how-to/garage-clients.md
+          - Give an application a NATS login and a stream: how-to/nats-clients.md
+          - Grow from one NATS server to three: how-to/nats-scale.md
+          - Grow from one Garage node to three: how-to/garage-replication-factor.md
+          - Expand a full volume: how-to/expand-volumes.md
+          - Replace a dead disk: how-to/replace-disk.md
+          - Reboot or upgrade every Node: how-to/node-maintenance.md
+          - Replace the disk of a Ceph OSD: how-to/rook-replace-osd.md
+          - Recover everything from backups: how-to/disaster-recovery.md
+      - Run it in production:
+          - how-to/garage-node-local-pools.md
+          - how-to/backups.md
+          - how-to/backup-restore.md
+          - production-checklist.md
+          - failures.md
+          - how-to/lost-node.md
   - Garage:
       - Common tasks:
           - how-to/garage-buckets.md
@@ -98,10 +96,8 @@ nav:
           - how-to/migrate-from-minio.md
           - how-to/garage-adopt.md
       - Concepts:
-          - concepts/garage.md
           - concepts/garage-ownership.md
       - Advanced:
-          - how-to/garage-node-local-pools.md
           - how-to/garage-manual-nodes.md
           - how-to/garage-gateways.md
           - how-to/garage-federation.md
@@ -136,7 +132,6 @@ nav:
           - how-to/migrate-from-nack.md
           - how-to/jetstream-adopt.md
       - Concepts:
-          - concepts/nats.md
           - concepts/nats-damage.md
           - concepts/nats-auth.md
           - concepts/nats-system-user.md
@@ -152,28 +147,22 @@ nav:
       - how-to/rook-shared-disk.md
   - Operations:
       - Common tasks:
-          - how-to/kubectl-plugin.md
+          - how-to/sizing.md
           - how-to/monitoring.md
-          - how-to/preview-changes.md
-          - how-to/delete.md
           - how-to/restart.md
+          - how-to/delete.md
       - Fix a problem:
-          - how-to/lost-node.md
-          - how-to/power-cuts.md
           - runbooks.md
+          - how-to/power-cuts.md
+          - help.md
       - More tasks:
           - how-to/gitops.md
           - how-to/move-volume.md
           - how-to/configure-operators.md
           - how-to/platforms.md
-          - how-to/volume-autoscaling.md
   - Backups:
-      - how-to/backups.md
-      - how-to/backup-restore.md
-      - how-to/disaster-preparation.md
       - how-to/restore-volumes.md
       - troubleshooting/backup.md
-      - how-to/backup-security.md
   - Reference:
       - Garage API: reference/garage-api.md
       - reference/garage-compatibility.md
@@ -187,9 +176,7 @@ nav:
       - Backup API: reference/backup-api.md
       - reference/kubectl-holdfast.md
       - reference/backup-format.md
-      - reference/backup-limits.md
       - reference/rook-limits.md
-      - reference/growth.md
       - reference/stability.md
       - reference/annotations.md
       - reference/waits.md
@@ -198,6 +185,12 @@ nav:
       - reference/tests.md
       - reference/design-differences.md
       - Sample manifests: repository/config/samples/index.md
+  - About:
+      - demo.md
+      - guarantees.md
+      - benchmarks.md
+      - Security: repository/SECURITY.md
+      - Changelog: repository/CHANGELOG.md
   - Development:
       - architecture.md
       - Contributing: repository/CONTRIBUTING.md
