@@ -1,4 +1,4 @@
-# Empties the NATS cluster "east" of a supercluster. See docs/how-to/jetstream-balancing.md.
+# Empties the NATS cluster "east" of a supercluster. See docs/how-to/nats-supercluster.md.
 apiVersion: jetstream.nats.mikluko.io/v1beta1
 kind: NatsClusterEvacuation
 metadata:

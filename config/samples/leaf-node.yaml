@@ -1,5 +1,5 @@
 # A leaf node whose clients join the account "orders" of the hub in auth-managed.yaml. Enable spec.leafnodes on the hub
-# first. See docs/how-to/nats-leaf-nodes.md.
+# first. See docs/how-to/nats-supercluster.md.
 apiVersion: auth.nats.mikluko.io/v1beta1
 kind: NatsUser
 metadata:

@@ -1,5 +1,5 @@
 # A leaf node that joins a hub with static accounts. Create the Secret branch-login with the key password.
-# See docs/how-to/nats-leaf-nodes.md.
+# See docs/how-to/nats-supercluster.md.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

@@ -1,5 +1,5 @@
 # Static accounts with an auth callout and subject mappings. Change the passwords and the issuer.
-# See docs/how-to/nats-auth-callout.md.
+# See docs/how-to/nats-auth.md.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

@@ -1,5 +1,5 @@
 # WebSocket and MQTT listeners, larger messages and a static user. Change the password.
-# See docs/how-to/nats-configuration.md.
+# See docs/how-to/nats-upgrade.md.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

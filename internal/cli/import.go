@@ -37,7 +37,7 @@ func (a *app) importCommand() *cobra.Command {
 		Long: `Print manifests for NACK's Streams, Consumers, KeyValues, ObjectStores and Accounts, from files or from the
 cluster. Applying them adopts the existing objects with the same settings. Nothing is changed, and no Secret is read.
 
-NACK deletes a stream when you delete its object. Follow the handover order in docs/how-to/migrate-from-nack.md.
+NACK deletes a stream when you delete its object. Follow the handover order in docs/how-to/jetstream-adopt.md.
 
 Exits with 2 if an object or a field was not converted. Standard error lists each one.`,
 		Example: `  kubectl holdfast import nack -A --nats-url nats://nats.nats.svc:4222 > holdfast.yaml

@@ -135,7 +135,7 @@ func TestUserGuidesCiteNoTests(t *testing.T) {
 func TestDocumentedNATSPermissionsMatchTests(t *testing.T) {
 	var shown jwt.Permissions
 	flag := regexp.MustCompile(`--allow-(pub|sub) '([^']*)'`)
-	for _, found := range flag.FindAllStringSubmatch(read(t, "docs/how-to/nats-nsc.md"), -1) {
+	for _, found := range flag.FindAllStringSubmatch(read(t, "docs/how-to/nats-keys.md"), -1) {
 		allow := &shown.Pub.Allow
 		if found[1] == "sub" {
 			allow = &shown.Sub.Allow
@@ -156,7 +156,7 @@ var pages = map[string][]string{
 	"docs/troubleshooting/backup.md": {"api/backup/v1alpha1"},
 	"docs/troubleshooting/nats.md":   {"api/nats/cluster/v1beta1"},
 
-	"docs/reference/garage-conditions.md": {"api/garage/v1beta2", "api/garage/v1beta1"},
+	"docs/troubleshooting/garage.md": {"api/garage/v1beta2", "api/garage/v1beta1"},
 }
 
 func TestTroubleshootingListsExactlyTheAPIReasons(t *testing.T) {

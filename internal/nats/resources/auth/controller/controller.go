@@ -5,7 +5,7 @@
 //
 // The reconcilers communicate through status, which contains only public keys and JWTs. Signing never requires a
 // running server, because servers need the signed system account to start. See package revocation for the crash-safety
-// argument, and docs/concepts/nats-auth.md for an overview.
+// argument, and docs/how-to/nats-accounts.md for an overview.
 package controller
 
 import (
