@@ -222,7 +222,7 @@ func sharedDiskRejection(sharers []string) string {
 	if len(sharers) > 0 {
 		cause = "The disk is shared with other OSDs: " + strings.Join(sharers, ", ") + "."
 	}
-	return cause + " Replace them together, with new IDs, as described in docs/how-to/rook-shared-disk.md."
+	return cause + " Replace them together, with new IDs, as described in docs/troubleshooting/rook.md."
 }
 
 // isSplit reports whether the disk has several data volumes. If it cannot be read, the CephCluster shows that.

@@ -127,7 +127,7 @@ func (f fixture) replacePartition() {
 	}
 }
 
-// replaceSharedDisk follows docs/how-to/rook-shared-disk.md, in a cluster that has no room for the disk's data.
+// replaceSharedDisk follows docs/troubleshooting/rook.md, in a cluster that has no room for the disk's data.
 func (f fixture) replaceSharedDisk() {
 	f.setReplicas(4) // leaves two replicas of each PG on the other disks
 	ids := f.osdsIn(rookenv.SharedBay)
