@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 )
 
-// RequestsOutOfService reports whether the user wants the pool's member on the Kubernetes Node to be stopped. It ignores
-// a request that would break the write quorum, so that the member returns from its next restart.
+// RequestsOutOfService reports whether the user wants the pool's member on the Kubernetes Node to be stopped. It
+// ignores a request that would break the write quorum, so that the member returns from its next restart.
 func RequestsOutOfService(cluster *v1beta2.GarageCluster, pool, host string) bool {
 	return canSpareReplica(cluster) && namesOutOfService(cluster, pool, host)
 }

@@ -41,8 +41,8 @@ func finalCheck(p *proof) stepResult {
 	return result
 }
 
-// checkNoTruncatedBlocks blocks while a destination may have only a part of some blocks. The repairs do not notice that,
-// because they check only that a file exists.
+// checkNoTruncatedBlocks blocks while a destination may have only a part of some blocks. The repairs do not notice
+// that, because they check only that a file exists.
 func (p *proof) checkNoTruncatedBlocks() wait.Wait {
 	var scrubbing, idle layout.Findings
 	for _, m := range p.destinations() {
