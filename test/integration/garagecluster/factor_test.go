@@ -165,6 +165,55 @@ func TestOneNodeGrowsToThreeInOneLayoutVersion(t *testing.T) {
 	l.expectLayoutVersion(1, 3)
 }
 
+// The user cancels by deleting the new GarageNodes, first in time and then too late.
+func TestDeletingNewNodesNeverKeepsS3Down(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	lastNode := render.NodeName(clusterName, 2)
+	startManualGrowth := func(t *testing.T) *drainFixture {
+		t.Helper()
+		t.Parallel()
+		l, _ := startOnFastClock(t, oneNode)
+		l.requestRefusedGrowth()
+		l.Must(l.mergePatch(l.cluster, "spec: {storage: {layoutPolicy: Manual}}"))
+		l.Eventually(l.nodes).Should(gomega.HaveEach(gomega.HaveField("OwnerReferences", gomega.BeEmpty())))
+		return l
+	}
+
+	t.Run("before the purge", func(t *testing.T) {
+		l := startManualGrowth(t)
+		pod := &corev1.Pod{}
+		pod.Namespace = l.Namespace
+		pod.Name = render.PodName(onlyNode)
+		l.Must(l.mergePatch(pod, "metadata: {finalizers: [example.com/stuck]}"))
+		l.permitMigration()
+		l.waitForAdvice(l.cluster, "unavailable: "+onlyNode+" is stopping")
+
+		l.Must(l.deleteNode(render.NodeName(clusterName, 1)))
+		l.Must(l.deleteNode(lastNode))
+		l.Must(l.mergePatch(pod, "metadata: {finalizers: null}"))
+
+		l.Eventually(l.nodes).Should(gomega.HaveLen(1))
+		l.Must(l.mergePatch(l.cluster, "spec: {replication: {factor: 1}}"))
+		l.awaitReady(l.cluster)
+		l.expectReadable(0)
+	})
+
+	t.Run("after the purge", func(t *testing.T) {
+		l := startManualGrowth(t)
+		l.kubelet.MarkUnschedulable(render.PodName(onlyNode))
+		l.permitMigration()
+		l.Eventually(l.inPhase(v1beta2.FactorVerifying)).Should(gomega.Succeed())
+
+		l.Must(l.deleteNode(lastNode))
+		l.kubelet.MarkSchedulable(render.PodName(onlyNode))
+
+		l.Eventually(l.inPhase(v1beta2.FactorCompleted), drainTimeout).Should(gomega.Succeed())
+		l.Expect(l.endpoints(clusterName)).NotTo(gomega.BeEmpty())
+		l.expectReadable(0, 1)
+	})
+}
+
 func TestFactorOneToThreeKilledInEveryPhase(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()

@@ -152,11 +152,21 @@ func isBeingRemoved(snap observe.Snapshot, node observe.Node) bool {
 	if node.DrainRequested() || snap.Cluster.IsRetiring() || observe.IsSurplus(snap.Cluster, node.GarageNode) {
 		return true
 	}
-	if node.GarageNode.DeletionTimestamp == nil {
+	if !isDeleted(snap, node) {
 		return false
 	}
 	recreated := slices.Contains(snap.DesiredNodes(), node.Name()) && observe.NeverInLayout(node.GarageNode.Status)
 	return !recreated
+}
+
+// isDeleted reports whether the node's deletion keeps it from getting a role. A migration of the replication factor
+// needs all its storage nodes in the first layout, and a deletion cannot be undone, so such a node is drained later.
+func isDeleted(snap observe.Snapshot, node observe.Node) bool {
+	if node.GarageNode.DeletionTimestamp == nil {
+		return false
+	}
+	isMember := !node.Gateway() && !observe.NeverInLayout(node.GarageNode.Status)
+	return !isMember || !snap.Cluster.Status.FactorMigration.Running() || snap.Newest().Layout.Version >= FirstVersion
 }
 
 // roleBlocker explains why the node's role must not be assigned or changed now, or returns "".
@@ -164,7 +174,7 @@ func roleBlocker(snap observe.Snapshot, node observe.Node, roleErr error) string
 	switch {
 	case roleErr != nil:
 		return roleErr.Error()
-	case node.GarageNode.DeletionTimestamp != nil:
+	case isDeleted(snap, node):
 		return "the GarageNode is being deleted"
 	case node.IsSuspended():
 		return node.WhySuspended()

@@ -79,3 +79,27 @@ func TestSuspensionBlocksRoleChange(t *testing.T) {
 		}
 	}
 }
+
+func TestDeletedMemberJoinsTheFirstLayoutOfAMigration(t *testing.T) {
+	for name, c := range map[string]struct {
+		migrating, member, joins bool
+	}{
+		"member":       {migrating: true, member: true, joins: true},
+		"no member":    {migrating: true},
+		"no migration": {member: true},
+	} {
+		snap, node := annotatedNodeSnapshot(t)
+		node.GarageNode.Annotations = nil
+		node.GarageNode.DeletionTimestamp = &metav1.Time{}
+		node.GarageNode.Status.InLayout = &c.member
+		if c.migrating {
+			snap.Cluster.Status.FactorMigration.StartedAt = &metav1.Time{}
+		}
+
+		got := buildNode(snap, node, Constraints{})
+
+		if got.Leaving == c.joins || (got.Blocked == "") != c.joins {
+			t.Errorf("%s: Leaving = %t and Blocked = %q, want joining = %t", name, got.Leaving, got.Blocked, c.joins)
+		}
+	}
+}
