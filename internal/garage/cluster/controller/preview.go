@@ -122,7 +122,7 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 		housekeeping.PreviewWorkers(ctx, env, snap),
 		workload.PreviewPVCMetadata(snap),
 		workload.PreviewStarts(ctx, env.Live, snap.Nodes...),
-		replicationfactor.Preview(snap, layoutPlan),
+		replicationfactor.Preview(ctx, env, snap, layoutPlan),
 		commands.Preview(ctx, snap, layoutInput),
 		lostnode.Preview(lostnode.Input{Snapshot: snap, Layout: layoutPlan, Now: env.Clock.Now()}),
 	)

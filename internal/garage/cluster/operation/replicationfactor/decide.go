@@ -42,6 +42,8 @@ type Input struct {
 	Unhealthy fact.Fact[string]
 	// Unsynced covers the blocks that are moving or failing to resync before the migration.
 	Unsynced fact.Fact[wait.Wait]
+	// Contents is the size of the buckets before the migration.
+	Contents fact.Fact[Contents]
 	// Rejected is why the API server would refuse a task Pod, or empty.
 	Rejected string
 	// Snapshots covers the metadata snapshots.

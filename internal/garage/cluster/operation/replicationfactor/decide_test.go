@@ -175,7 +175,8 @@ func TestGatesBlockTheStart(t *testing.T) {
 	for gate, cases := range map[string]map[string]change{
 		"": {
 			"healthy": all(), "forced": all(force, dangerous, tombstone, space(0, 900)), "former peer": peer(peerDown),
-			"exact fit": space(600, 900), "shared disk": space(100, 1801), "abort is false": abort("false"),
+			"exact fit": space(600, 900), "abort is false": abort("false"),
+			"shared disk":         all(space(100, 1801), contents(150, 0)),
 			"gateway on EmptyDir": all(gateway, emptyDir("data"), specFactor(2), request("factor=2")),
 			"just enough zones":   func(in *Input) { in.Cluster.Spec.Replication.ZoneRedundancyMinZones = 1 },
 		},
@@ -213,7 +214,10 @@ func TestGatesBlockTheStart(t *testing.T) {
 			"scale-up": func(in *Input) { in.Cluster.Spec.Storage.Replicas = new(int32(1)) },
 		},
 		"NoForeignNodes": {"role": all(force, foreignRole), "peer": peer(peerUp), "tombstone": tombstone},
-		"EnoughSpace":    {"too small": space(599, 900), "full shared disk": space(0, 9000)},
+		"EnoughSpace": {
+			"too small": space(599, 900), "full shared disk": space(0, 9000),
+			"shared disk": all(space(100, 1801), contents(153, 0)),
+		},
 		"PVCsRetained": {"deleted": func(in *Input) {
 			in.PVCProblems = map[string]wait.Wait{"a": rollout.GatePVCs.Closed("its PVC is gone")}
 		}},

@@ -52,7 +52,7 @@ const forceSuffix = ",force"
 // specChecks need no running node, and are repeated until the purge begins.
 var specChecks = []func(Input) wait.Wait{
 	Input.checkConfirmed, Input.checkSupported, Input.checkOnlyReplica, Input.checkKeepsTables,
-	Input.checkEnoughNodes,
+	Input.checkEnoughNodes, Input.checkWritable,
 }
 
 // liveChecks need the running nodes, and must pass before those stop.

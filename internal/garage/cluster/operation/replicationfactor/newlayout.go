@@ -8,7 +8,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -110,50 +109,6 @@ func (in Input) checkMinHealthy() wait.Wait {
 	return layout.CheckMinHealthy(in.plannedNodes(), int(minimum))
 }
 
-// sharedDiskRatio is how many times a node's capacity a file system may hold before it counts as shared.
-const sharedDiskRatio = 2
-
-// checkFreeSpace scales the usage of the data volumes by the ratio of the factors, and gives each new node an equal
-// share. It skips a file system that is much larger than the node's capacity, because other workloads probably use it.
-func (in Input) checkFreeSpace() wait.Wait {
-	nodes := storageNodes(in.Snapshot)
-	factor := int(render.DesiredFactor(in.Cluster))
-	ratio := float64(factor) / float64(render.Factor(in.Cluster))
-	all := float64(max(in.plannedNodes(), factor))
-
-	var stored, holders float64
-	for _, node := range nodes {
-		if !in.isDeferred(node) {
-			stored += in.storedOn(node)
-			holders++
-		}
-	}
-
-	return forEach(GateSpace, nodes, func(node observe.Node) string {
-		needed := in.storedOn(node) * (ratio*holders/all - 1)
-		if in.isDeferred(node) {
-			needed = stored * ratio / all
-		}
-
-		process, _ := in.Processes.Verified(node).Get()
-		data, _ := process.Disks()
-		space, known := data.Get()
-		hasRoom := process.FullDisk() == "" && (!known || needed <= float64(space.Available))
-		if hasRoom || in.forced() {
-			return ""
-		}
-		return "has too little free space"
-	}).With(wait.EditSpec("Expand the volumes"), in.forceRemedy())
-}
-
-// storedOn returns the used bytes of a member's data volume, or 0 if that is shared or its usage is unknown.
-func (in Input) storedOn(node observe.Node) float64 {
-	process, _ := in.Processes.Verified(node).Get()
-	data, _ := process.Disks()
-	space, _ := data.Get()
-	role := lists.FirstOrZero(in.Newest().Layout.Roles, func(r adminapi.NodeRole) bool { return r.ID == process.ID })
-	if capacity, _ := role.Capacity.Storage(); space.Total > sharedDiskRatio*capacity {
-		return 0
-	}
-	return float64(space.Total - space.Available)
+func (in Input) checkWritable() wait.Wait {
+	return layout.CheckWritable(in.Cluster.Spec.LayoutManagement.IsReadOnly())
 }

@@ -2,20 +2,29 @@ package replicationfactor
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func replicas(n int32) change { return func(in *Input) { in.Cluster.Spec.Storage.Replicas = &n } }
+
+func contents(data, metadata uint64) change {
+	return func(in *Input) { in.Contents = fact.Known(Contents{Data: data, Metadata: metadata}) }
+}
 
 // growing makes b and c new nodes, which run and are connected but have no role.
 func growing(in *Input) {
@@ -126,5 +135,82 @@ func TestNodeThatStartsAfterThePurgeIsNoMember(t *testing.T) {
 
 	if got := len(members(in.Snapshot)); got != 1 {
 		t.Errorf("members = %d, want 1", got)
+	}
+}
+
+func TestRemovingANewNodeCancelsBeforeThePurge(t *testing.T) {
+	deleted := func(in *Input) { in.Nodes[1].GarageNode.DeletionTimestamp = &metav1.Time{} }
+	in := inputIn(v1beta2.FactorScalingDown, growing, ran(render.TaskProbeMetadata, "id", corev1.PodSucceeded), deleted)
+
+	if got := Decide(in).Record.Phase; got != "" {
+		t.Errorf("phase = %s, want none", got)
+	}
+}
+
+func TestReadOnlyLayoutIsRefusedBeforeThePurge(t *testing.T) {
+	readOnly := func(in *Input) { in.Cluster.Spec.LayoutManagement.ReadOnly = new(true) }
+
+	for _, phase := range []v1beta2.FactorMigrationPhase{v1beta2.FactorValidating, v1beta2.FactorScalingDown} {
+		if record := Decide(inputIn(phase, readOnly)).Record; record.Running() {
+			t.Errorf("%s: the migration is in phase %s, want it not to run", phase, record.Phase)
+		}
+	}
+	in := inputIn(v1beta2.FactorValidating, readOnly)
+	steps := Preview(t.Context(), step.Env{}, in.Snapshot, in.Layout)
+	if !strings.Contains(fmt.Sprint(steps), layout.ReadOnlyReason) {
+		t.Errorf("Preview() = %v, want it to name readOnly", steps)
+	}
+}
+
+func TestNewNodesNeedRoomForDataAndMetadata(t *testing.T) {
+	disk := func(available, total uint64) fact.Fact[adminapi.Space] {
+		return fact.Known(adminapi.Space{Available: available, Total: total})
+	}
+	newDisks := newNodeReports(func(p *observe.Process) {
+		p.Info.Data = disk(500, 900)
+		p.Info.Metadata = disk(50, 90)
+	})
+	shared := func(used uint64) change {
+		return reports(func(p *observe.Process) {
+			p.Info.Data = disk(9000-used, 9000)
+			p.Info.Metadata = p.Info.Data
+		})
+	}
+	ownMetadataPVC := func(in *Input) {
+		node := &in.Nodes[0]
+		size := resource.MustParse("9000")
+		node.GarageNode.Spec.Storage = &v1beta1.NodeStorage{}
+		node.GarageNode.Spec.Storage.Metadata.Size = &size
+		node.GarageNode.Status.MetadataPartition = &v1beta1.Partition{Total: &size, Available: &resource.Quantity{}}
+		pvc := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: render.MetadataPVCOf(node.GarageNode)}}
+		pvc.Status.Capacity = corev1.ResourceList{corev1.ResourceStorage: size}
+		node.PVCs = append(node.PVCs, pvc)
+	}
+	withData := func(in *Input) {
+		in.Rendered["a"] = render.Node{
+			StatefulSet: in.Rendered["a"].StatefulSet, PVCs: []render.PVC{{Name: in.Nodes[0].PVCs[0].Name, Data: true}},
+		}
+	}
+
+	for name, c := range map[string]struct {
+		change change
+		want   string
+	}{
+		"both fit":             {change: all(shared(8000), contents(500, 50))},
+		"too much data":        {change: all(shared(8000), contents(501, 50)), want: "space on its data volume"},
+		"too much metadata":    {change: all(shared(8000), contents(500, 51)), want: "space on its metadata volume"},
+		"compressed data":      {change: all(shared(500), contents(5000, 50))},
+		"usage not reported":   {change: contents(501, 50), want: "space on its data volume"},
+		"buckets not counted":  {change: shared(8000), want: "the size of the data is unknown"},
+		"whole disk would fit": {change: shared(50)},
+		"nothing is known":     {change: all(), want: "the size of the data is unknown"},
+		"measured database":    {change: all(shared(51), contents(1, 1), ownMetadataPVC), want: "its metadata volume"},
+		"one PVC for both":     {change: all(shared(51), contents(1, 1), ownMetadataPVC, withData)},
+	} {
+		record := Decide(inputIn(v1beta2.FactorValidating, growing, newDisks, c.change)).Record
+
+		if record.Running() != (c.want == "") || !strings.Contains(record.Message, c.want) {
+			t.Errorf("%s: phase %s with message %q, want %q", name, record.Phase, record.Message, c.want)
+		}
 	}
 }

@@ -1,18 +1,20 @@
 package replicationfactor
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Preview returns the migration that the spec requests, if any, and what already shows that it would not start.
-func Preview(snap observe.Snapshot, layoutPlan layout.Plan) (steps preview.Steps) {
+func Preview(ctx context.Context, env step.Env, snap observe.Snapshot, layoutPlan layout.Plan) (steps preview.Steps) {
 	if !Pending(snap.Cluster) {
 		return nil
 	}
@@ -25,7 +27,7 @@ func Preview(snap observe.Snapshot, layoutPlan layout.Plan) (steps preview.Steps
 	steps.Discard(consent, lost)
 
 	const anyImage = "operator" // a preview may not know the operator's image
-	in := Input{Snapshot: snap, Layout: layoutPlan, Image: anyImage}
+	in := Input{Snapshot: snap, Layout: layoutPlan, Image: anyImage, Contents: readContents(ctx, env, snap)}
 	checks := append(slices.Clip(specChecks),
 		Input.checkNoForeignNodes, Input.checkZones, Input.checkMinHealthy, Input.checkFreeSpace)
 	for _, closed := range wait.Check(in, checks...) {

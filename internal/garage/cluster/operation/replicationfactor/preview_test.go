@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
@@ -34,9 +35,9 @@ func TestPreview(t *testing.T) {
 	} {
 		in := inputIn(v1beta2.FactorValidating, c.change)
 
-		steps := Preview(in.Snapshot, in.Layout)
+		steps := Preview(t.Context(), step.Env{}, in.Snapshot, in.Layout)
 
-		got := lists.Map(steps, func(step preview.Step) preview.Action { return step.Action })
+		got := lists.Map(steps, func(s preview.Step) preview.Action { return s.Action })
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, steps, c.want)
 		}

@@ -214,6 +214,7 @@ func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapsho
 		moving := blocksync.CheckAllMoved(ctx, env, snap, m.Resync, in.Layout)
 		failed := m.query(ctx, env, snap, m.checkBlockErrors)
 		in.Unsynced = fact.Known(mostUrgent(moving, failed))
+		in.Contents = readContents(ctx, env, snap)
 		in.Snapshots = fact.Known(m.checkSnapshots(snap, in.Now))
 		if len(wait.Check(in, specChecks...)) == 0 {
 			in.PVCProblems = pvcProblems(ctx, env.Live, snap)
