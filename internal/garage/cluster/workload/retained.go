@@ -77,6 +77,15 @@ func CheckRetained(
 	described := lists.Map(unreadable, func(pvc corev1.PersistentVolumeClaim) string {
 		return fmt.Sprintf("%s (%s)", pvc.Name, pvc.Annotations[v1beta2.AnnotationDatabaseEngine])
 	})
+	hasOriginals := !slices.ContainsFunc(unreadable, func(pvc corev1.PersistentVolumeClaim) bool {
+		return disksettings.LastEngine(&pvc) != engine
+	})
+	if hasOriginals {
+		return disksettings.GateMatch.Closedf("spec.database.engine is %s, but a conversion is confirmed on %s", engine,
+			msgfmt.Names(described)).With(
+			wait.Do("Convert every node, and recreate the GarageCluster with the new engine"),
+			disksettings.WithdrawConversion(engine, cluster.Namespace, names...))
+	}
 	return disksettings.GateMatch.Closedf("spec.database.engine is %s, which cannot read the metadata on %s", engine,
 		msgfmt.Names(described)).With(remedy, disksettings.ConfirmConversion(engine, cluster.Namespace, names...))
 }

@@ -39,6 +39,9 @@ func TestCheckRetained(t *testing.T) {
 		}}
 	}
 
+	converted := claim("metadata-n-0", "n", "sqlite")
+	converted.Annotations[v1beta2.AnnotationDiskSettings] = `{"engine":"lmdb"}`
+
 	same := func(*v1beta1.GarageNode) {}
 	paths := func(n *v1beta1.GarageNode) {
 		n.Spec.Storage.Data = nil
@@ -93,6 +96,13 @@ func TestCheckRetained(t *testing.T) {
 			marked: []corev1.PersistentVolumeClaim{claim("metadata-n-0", "n", "sqlite")},
 			want: "spec.database.engine is lmdb, which cannot read the metadata on metadata-n-0 (sqlite)" + remedy +
 				" Or, if garage convert-db has succeeded, confirm the conversion: " +
+				"kubectl annotate -n '' --overwrite pvc/metadata-n-0 garage.rajsingh.info/database-engine=lmdb",
+		},
+		"return from an unfinished conversion": {
+			wanted: node(same),
+			marked: []corev1.PersistentVolumeClaim{converted},
+			want: "spec.database.engine is lmdb, but a conversion is confirmed on metadata-n-0 (sqlite). " +
+				"Convert every node, and recreate the GarageCluster with the new engine. Or return to lmdb: " +
 				"kubectl annotate -n '' --overwrite pvc/metadata-n-0 garage.rajsingh.info/database-engine=lmdb",
 		},
 		"confirmed conversion": {

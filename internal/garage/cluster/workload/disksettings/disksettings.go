@@ -153,9 +153,23 @@ const (
 
 // ConfirmConversion returns the remedy of confirming that the databases on the PVCs have been converted to the engine.
 func ConfirmConversion(engine v1beta2.DatabaseEngine, namespace string, pvcs ...string) wait.Remedy {
+	return annotateEngine("Or, if garage convert-db has succeeded, confirm the conversion", engine, namespace, pvcs)
+}
+
+// WithdrawConversion returns the remedy of using the original databases on the PVCs again, which have the engine.
+func WithdrawConversion(engine v1beta2.DatabaseEngine, namespace string, pvcs ...string) wait.Remedy {
+	return annotateEngine("Or return to "+string(engine), engine, namespace, pvcs)
+}
+
+func annotateEngine(text string, engine v1beta2.DatabaseEngine, namespace string, pvcs []string) wait.Remedy {
 	objects := lists.Map(pvcs, func(name string) client.Object { return consent.Object("pvc", namespace, name, nil) })
-	confirmation := consent.Consent{Key: v1beta2.AnnotationDatabaseEngine, Token: string(engine)}
-	return confirmation.RemedyFor("Or, if garage convert-db has succeeded, confirm the conversion", objects...)
+	return consent.Consent{Key: v1beta2.AnnotationDatabaseEngine, Token: string(engine)}.RemedyFor(text, objects...)
+}
+
+// LastEngine returns the engine with which Garage has last started on the PVC, or "" if that has no record.
+func LastEngine(pvc client.Object) v1beta2.DatabaseEngine {
+	recorded, _ := parse(pvc.GetAnnotations()[v1beta2.AnnotationDiskSettings])
+	return recorded.Engine
 }
 
 // hasOtherEngine reports whether an earlier GarageCluster or GarageNode has recorded another engine than the spec has.
