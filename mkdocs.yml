@@ -48,33 +48,31 @@ markdown_extensions:
           format: !!python/name:pymdownx.superfences.fence_code_format
 
 nav:
-  - Home:
+  - Core manual:
       - Overview: README.md
-      - features.md
-      - Comparison: comparison.md
-      - demo.md
-      - getting-started.md
-      - practice.md
-      - how-to/sizing.md
-      - production-checklist.md
-      - guarantees.md
-      - failures.md
-      - help.md
-      - glossary.md
-      - benchmarks.md
-      - Security: repository/SECURITY.md
-      - Changelog: repository/CHANGELOG.md
-  - Ordinary tasks:
-      - Install from a clone: install.md
-      - Give an application a bucket and a key: how-to/garage-clients.md
-      - Give an application a NATS login and a stream: how-to/nats-clients.md
-      - Grow from one NATS server to three: how-to/nats-scale.md
-      - Grow from one Garage node to three: how-to/garage-replication-factor.md
-      - Expand a full volume: how-to/expand-volumes.md
-      - Replace a dead disk: how-to/replace-disk.md
-      - Reboot or upgrade every Node: how-to/node-maintenance.md
-      - Replace the disk of a Ceph OSD: how-to/rook-replace-osd.md
-      - Recover everything from backups: how-to/disaster-recovery.md
+      - Start here:
+          - getting-started.md
+          - concepts/garage.md
+          - concepts/nats.md
+          - how-to/kubectl-plugin.md
+      - Ten ordinary tasks:
+          - Install from a clone: install.md
+          - Give an application a bucket and a key: how-to/garage-clients.md
+          - Give an application a NATS login and a stream: how-to/nats-clients.md
+          - Grow from one NATS server to three: how-to/nats-scale.md
+          - Grow from one Garage node to three: how-to/garage-replication-factor.md
+          - Expand a full volume: how-to/expand-volumes.md
+          - Replace a dead disk: how-to/replace-disk.md
+          - Reboot or upgrade every Node: how-to/node-maintenance.md
+          - Replace the disk of a Ceph OSD: how-to/rook-replace-osd.md
+          - Recover everything from backups: how-to/disaster-recovery.md
+      - Run it in production:
+          - how-to/garage-node-local-pools.md
+          - how-to/backups.md
+          - how-to/backup-restore.md
+          - production-checklist.md
+          - failures.md
+          - how-to/lost-node.md
   - Garage:
       - Common tasks:
           - how-to/garage-buckets.md
@@ -84,27 +82,16 @@ nav:
       - Fix a problem:
           - troubleshooting/garage.md
           - how-to/garage-recovery.md
-          - how-to/garage-repair-metadata.md
-          - how-to/garage-verification.md
       - More tasks:
           - how-to/garage-keys.md
-          - how-to/garage-volumes.md
           - how-to/garage-configuration.md
           - how-to/garage-tenants.md
-          - how-to/garage-delete.md
+          - how-to/garage-federation.md
       - Migrate:
           - how-to/garage-takeover.md
           - how-to/garage-existing-volumes.md
           - how-to/migrate-from-minio.md
           - how-to/garage-adopt.md
-      - Concepts:
-          - concepts/garage.md
-          - concepts/garage-ownership.md
-      - Advanced:
-          - how-to/garage-node-local-pools.md
-          - how-to/garage-manual-nodes.md
-          - how-to/garage-gateways.md
-          - how-to/garage-federation.md
   - NATS:
       - Common tasks:
           - how-to/jetstream.md
@@ -117,79 +104,47 @@ nav:
           - troubleshooting/nats-auth.md
           - how-to/nats-replace-server.md
           - how-to/nats-repair.md
-          - how-to/nats-verification.md
       - More tasks:
-          - how-to/nats-volumes.md
-          - how-to/jetstream-change.md
           - how-to/jetstream-connections.md
-          - how-to/nats-configuration.md
-          - how-to/nats-delete.md
-      - JWT accounts:
           - how-to/nats-accounts.md
-          - how-to/nats-credentials.md
-          - how-to/nats-teams.md
-          - how-to/nats-subjects.md
           - how-to/nats-keys.md
-          - how-to/nats-nsc.md
+          - how-to/jetstream-balancing.md
+          - how-to/nats-supercluster.md
+          - how-to/nats-delete.md
       - Migrate:
           - how-to/migrate-from-nats-helm.md
-          - how-to/migrate-from-nack.md
           - how-to/jetstream-adopt.md
-      - Concepts:
-          - concepts/nats.md
-          - concepts/nats-damage.md
-          - concepts/nats-auth.md
-          - concepts/nats-system-user.md
-      - Advanced:
-          - how-to/nats-zones.md
-          - how-to/jetstream-balancing.md
-          - how-to/nats-auth-callout.md
-          - how-to/nats-leaf-nodes.md
-          - how-to/nats-supercluster.md
   - Rook:
       - how-to/rook-degraded.md
       - troubleshooting/rook.md
-      - how-to/rook-shared-disk.md
   - Operations:
       - Common tasks:
-          - how-to/kubectl-plugin.md
+          - how-to/sizing.md
           - how-to/monitoring.md
-          - how-to/preview-changes.md
-          - how-to/delete.md
           - how-to/restart.md
+          - how-to/delete.md
       - Fix a problem:
-          - how-to/lost-node.md
-          - how-to/power-cuts.md
           - runbooks.md
+          - how-to/power-cuts.md
+          - help.md
       - More tasks:
           - how-to/gitops.md
           - how-to/move-volume.md
           - how-to/configure-operators.md
           - how-to/platforms.md
-          - how-to/volume-autoscaling.md
   - Backups:
-      - how-to/backups.md
-      - how-to/backup-restore.md
-      - how-to/disaster-preparation.md
       - how-to/restore-volumes.md
       - troubleshooting/backup.md
-      - how-to/backup-security.md
   - Reference:
       - Garage API: reference/garage-api.md
       - reference/garage-compatibility.md
-      - reference/garage-limits.md
-      - reference/garage-conditions.md
-      - reference/garage-takeover.md
-      - reference/garage-v1beta1.md
       - NATS API: reference/nats-api.md
       - reference/nats-limits.md
       - reference/nats-permissions.md
       - Backup API: reference/backup-api.md
       - reference/kubectl-holdfast.md
       - reference/backup-format.md
-      - reference/backup-limits.md
       - reference/rook-limits.md
-      - reference/growth.md
       - reference/stability.md
       - reference/annotations.md
       - reference/waits.md
@@ -198,6 +153,12 @@ nav:
       - reference/tests.md
       - reference/design-differences.md
       - Sample manifests: repository/config/samples/index.md
+  - About:
+      - demo.md
+      - guarantees.md
+      - benchmarks.md
+      - Security: repository/SECURITY.md
+      - Changelog: repository/CHANGELOG.md
   - Development:
       - architecture.md
       - Contributing: repository/CONTRIBUTING.md
