@@ -58,6 +58,27 @@ func TestDocumentedMakeTargetsExist(t *testing.T) {
 	}
 }
 
+func TestSectionsThatMessagesQuoteExist(t *testing.T) {
+	var manual strings.Builder
+	for _, name := range files(t) {
+		if strings.HasPrefix(name, "docs/") && path.Ext(name) == ".md" {
+			manual.WriteString(read(t, name))
+		}
+	}
+
+	title := regexp.MustCompile(`"([A-Z][a-zA-Z ]+)" in the [\w ]*(guide|` + "`" + `)`)
+	for _, name := range files(t) {
+		if !strings.HasPrefix(name, "internal/") || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		for _, found := range title.FindAllStringSubmatch(read(t, name), -1) {
+			if !strings.Contains(manual.String(), "# "+found[1]+"\n") {
+				t.Errorf("%s refers to the section %q, which the manual does not have", name, found[1])
+			}
+		}
+	}
+}
+
 func TestRelativeLinksResolve(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#\s]*)(?:#([^)]*))?\)`)
 	for _, name := range files(t) {
