@@ -77,7 +77,7 @@ func (a *archive) useApplications() {
 func (a *archive) list() inventory.Inventory {
 	a.f.Helper()
 	found := a.f.inventoryOfNATS("demo")
-	maps.Copy(found, a.f.inventoryOfGarage("garage"))
+	maps.Copy(found, a.f.inventoryOfGarage())
 	maps.DeleteFunc(found, func(path, _ string) bool {
 		isOtherStream := strings.Contains(path, "/stream/") && !strings.Contains(path, "/stream/ARCHIVE-")
 		return isOtherStream || strings.Contains(path, "/object-")

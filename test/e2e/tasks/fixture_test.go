@@ -166,9 +166,10 @@ func (f *fixture) inventoryOfNATS(cluster string, options ...nats.Option) invent
 	return found
 }
 
-// inventoryOfGarage lists the keys, buckets and objects of a GarageCluster that has a generated admin token.
-func (f *fixture) inventoryOfGarage(cluster string) inventory.Inventory {
+// inventoryOfGarage lists the keys, buckets and objects of the GarageCluster "garage", whose token is generated.
+func (f *fixture) inventoryOfGarage() inventory.Inventory {
 	f.Helper()
+	const cluster = "garage"
 	found := inventory.Inventory{}
 	f.Must(found.AddGarage(f.Context(), inventory.Garage{
 		Admin:  "http://" + f.serviceHost(cluster) + ":3903",

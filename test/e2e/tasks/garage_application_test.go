@@ -34,7 +34,7 @@ func TestGuideGivesAnApplicationABucket(t *testing.T) {
 	aws := must.Return(f.Box.Program(f.Context(), "awscli", "aws"))(f)
 	f.Must(os.Symlink(aws, filepath.Join(f.Dir, "aws")))
 	f.startSingleGarage()
-	before := f.inventoryOfGarage("garage")
+	before := f.inventoryOfGarage()
 
 	f.save("photos.yaml", "Create a bucket and a key")
 	f.Cleanup(func() { _, _ = f.Try("kubectl delete namespace photos --timeout=3m") }) // while its cluster still runs
@@ -52,7 +52,7 @@ func TestGuideGivesAnApplicationABucket(t *testing.T) {
 	f.Expect(f.Run(`kubectl get secret -n photos s3 -o jsonpath='{.data.AWS_ENDPOINT_URL}' | base64 -d`)).
 		To(gomega.Equal(f.localize("http://garage.default.svc:3900")))
 
-	after := f.inventoryOfGarage("garage")
+	after := f.inventoryOfGarage()
 	f.Expect(after).To(gomega.HaveKey("garage/bucket/photos/hello.txt/object"))
 	f.Expect(inventory.Diff(before, after)).NotTo(gomega.MatchRegexp(`(?m)^(missing|changed) `))
 }

@@ -29,7 +29,7 @@ func TestGuideGrowsGarageToThreeNodes(t *testing.T) {
 	f := start(t, garageGrowthPage)
 	f.startSingleGarage()
 	f.fillGarageBucket()
-	before := f.inventoryOfGarage("garage")
+	before := f.inventoryOfGarage()
 
 	f.save("garage.yaml", "Grow to three nodes")
 	f.follow("Grow to three nodes")
@@ -48,7 +48,7 @@ func TestGuideConvertsAndGrowsAnExistingGarage(t *testing.T) {
 	sample := string(must.Return(os.ReadFile(filepath.Join(f.Box.Root, "config/samples/garage-existing-volumes.yaml")))(f))
 	f.WriteFile("garage.yaml", strings.Replace(sample, "engine: lmdb", "engine: sqlite", 1))
 	f.Run("kubectl apply -f garage.yaml && kubectl wait garagecluster/garage --for=condition=Ready --timeout=10m")
-	before := f.inventoryOfGarage("garage")
+	before := f.inventoryOfGarage()
 
 	f.save("convert.yaml", "Change from SQLite to LMDB")
 	f.WriteFile("garage.yaml", sample)
@@ -56,7 +56,7 @@ func TestGuideConvertsAndGrowsAnExistingGarage(t *testing.T) {
 
 	f.Expect(f.Run(`kubectl exec garage-a-0 -- /garage json-api GetNodeInfo '{"node":"self","body":null}'`)).
 		To(gomega.ContainSubstring("LMDB"))
-	f.Expect(inventory.Diff(before, f.inventoryOfGarage("garage"))).To(gomega.BeEmpty())
+	f.Expect(inventory.Diff(before, f.inventoryOfGarage())).To(gomega.BeEmpty())
 
 	f.save("garage.yaml", "Grow after bringing an existing volume")
 	f.follow("Grow to three nodes")
@@ -114,6 +114,6 @@ func (f *fixture) expectGarageHasGrown(before inventory.Inventory, original stri
 		kubectl scale statefulset/%[1]s --replicas=0
 		kubectl wait pod/%[1]s-0 --for=delete --timeout=3m`, original))
 
-	f.Expect(inventory.Diff(before, f.inventoryOfGarage("garage"))).To(gomega.BeEmpty())
+	f.Expect(inventory.Diff(before, f.inventoryOfGarage())).To(gomega.BeEmpty())
 	f.uploadToGarage("afterwards", 1<<20)
 }

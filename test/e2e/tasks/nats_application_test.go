@@ -39,7 +39,7 @@ func TestConnectAnApplicationToNATS(t *testing.T) {
 
 	f.Expect(output).To(gomega.ContainSubstring("Stored in Stream: invoices Sequence: 1"))
 	f.Expect(output).To(gomega.ContainSubstring("invoice 1\n\nAcknowledged message"))
-	f.Expect(output).To(gomega.HaveSuffix("EUR\nEUR"))
+	f.Expect(output).To(gomega.MatchRegexp(`(\nEUR){2}$`))
 	refusal, err := f.Try("nats stream purge invoices --force")
 	f.Expect(err).To(gomega.HaveOccurred())
 	f.Expect(refusal).To(gomega.ContainSubstring(`Permissions Violation for Publish to "$JS.API.STREAM.PURGE.invoices"`))
