@@ -35,7 +35,7 @@ import (
 )
 
 // The tests run side by side, because they spend most of their time waiting for Garage's timers.
-var shard = &framework.Shard{Name: "e2e-garage-tasks", Nodes: 4, Concurrency: 3}
+var shard = &framework.Shard{Name: "e2e-garage-tasks", Nodes: 4, Concurrency: 4}
 
 func TestMain(m *testing.M) { framework.Main(m) }
 
