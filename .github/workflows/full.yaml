@@ -12,7 +12,7 @@ jobs:
   test:
     name: ${{ matrix.system }} ${{ matrix.tier }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 300
     strategy:
       fail-fast: false
       matrix:
