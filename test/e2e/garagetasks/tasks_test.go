@@ -131,7 +131,7 @@ func TestPoolMemberIsReplacedAfterItsDiskDies(t *testing.T) {
 	})
 	nextStep()
 
-	// The operator releases the Node long before a person has swapped a disk.
+	// A real disk swap takes long enough for the operator to release the Node, so the test waits for that.
 	f.Must(framework.Until(f.Context(), time.Minute, "the Node to be released", func(ctx context.Context) (bool, string) {
 		annotations, err := f.Kubectl(ctx, "get", "node", node, "-o=jsonpath={.metadata.annotations}")
 		return err == nil && !strings.Contains(annotations, f.Namespace), annotations

@@ -41,7 +41,7 @@ func (s Snapshot) NamedOutOfService() string {
 	return ""
 }
 
-// OutOfServiceNode returns the name of the pool member that is to be stopped, or "". It may still run.
+// OutOfServiceNode returns the name of the pool member whose stop the user requests, or "". It may still run.
 func (s Snapshot) OutOfServiceNode() string {
 	if !canSpareReplica(s.Cluster) || consent.Value(s.Cluster, v1beta2.AnnotationOutOfService) == "" {
 		return ""
@@ -49,7 +49,7 @@ func (s Snapshot) OutOfServiceNode() string {
 	return s.NamedOutOfService()
 }
 
-// IsOutOfService reports whether the node is to be stopped, and its Garage cannot start.
+// IsOutOfService reports whether the user has requested the stop of the node, and no Pod can run its Garage.
 func (s Snapshot) IsOutOfService(node Node) bool {
 	return node.HasNoAdmittedPod() && s.OutOfServiceNode() == node.Name()
 }

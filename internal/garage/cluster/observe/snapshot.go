@@ -96,7 +96,7 @@ func (s Snapshot) DefersRoles() bool {
 	})
 }
 
-// IsBeingRemoved reports whether the node is deleted, or is to be drained or replaced.
+// IsBeingRemoved reports whether the node's deletion, drain or replacement has been requested.
 func (s Snapshot) IsBeingRemoved(node Node) bool {
 	return node.GarageNode.DeletionTimestamp != nil || node.DrainRequested() || node.CycleRequested() ||
 		IsSurplus(s.Cluster, node.GarageNode)
