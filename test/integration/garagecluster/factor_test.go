@@ -117,7 +117,7 @@ func (l *drainFixture) requestRefusedGrowth() {
 		v1beta2.AnnotationPurgeClusterLayout, v1beta2.AnnotationPurgeClusterLayoutAbort)))
 	l.Eventually(l.nodes).Should(gomega.And(gomega.HaveLen(3),
 		gomega.HaveEach(gomega.HaveField("Status.Connected", gomega.HaveValue(gomega.BeTrue())))))
-	l.waitForAdvice(l.cluster, "Remove the new nodes and restore spec.replication.factor")
+	l.waitForAdvice(l.cluster, "Remove the new nodes, and then restore spec.replication.factor")
 }
 
 func (l *drainFixture) permitMigration() {

@@ -16,7 +16,8 @@ const (
 	// TaskFlush and TaskDiscardKey also take the data directories.
 	TaskFlush      = "flush-node-key"
 	TaskDiscardKey = "discard-node-key"
-	// TaskCheckSnapshots and TaskReplaceDatabase also take the snapshot directory, the repair's ID, and a snapshot or "".
+	// TaskCheckSnapshots and TaskReplaceDatabase also take the snapshot directory, the repair's ID, a snapshot or "",
+	// and the database engine.
 	TaskCheckSnapshots  = "check-snapshots"
 	TaskReplaceDatabase = "replace-database"
 )
@@ -37,14 +38,14 @@ func Run(args []string) (string, error) {
 		return "", flushFiles(args[1:]...)
 	case task == TaskDiscardKey:
 		return "", discardKey(metadata)
-	case task == TaskCheckSnapshots && len(args) == 5:
-		names, err := completeSnapshots(args[2])
+	case task == TaskCheckSnapshots && len(args) == 6:
+		names, err := completeSnapshots(args[2], args[5])
 		if len(names) == 0 && err == nil {
-			names, err = completeSnapshots(defaultSnapshots(metadata))
+			names, err = completeSnapshots(defaultSnapshots(metadata), args[5])
 		}
 		return strings.Join(names, " "), err
-	case task == TaskReplaceDatabase && len(args) == 5:
-		return "", replaceDatabase(metadata, args[2], args[3], args[4])
+	case task == TaskReplaceDatabase && len(args) == 6:
+		return "", replaceDatabase(metadata, args[2], args[3], args[4], args[5])
 	}
 	return "", ErrNoTask
 }
@@ -104,14 +105,14 @@ func discardKey(metadata string) error {
 }
 
 // replaceDatabase sets the database aside, once for each ID, and then restores the snapshot, if any.
-func replaceDatabase(metadata, snapshots, id, snapshot string) (err error) {
+func replaceDatabase(metadata, snapshots, id, snapshot, engine string) (err error) {
 	var from format
 	source := filepath.Join(snapshots, snapshot)
 	if _, err := os.Stat(source); err != nil {
 		source = filepath.Join(defaultSnapshots(metadata), snapshot)
 	}
 	if snapshot != "" {
-		from, err = checkSnapshot(source)
+		from, err = checkSnapshot(source, engine)
 		if err != nil {
 			return fmt.Errorf("snapshot %s: %w", snapshot, err)
 		}

@@ -34,7 +34,7 @@ func expect(t *testing.T, files map[string]string) {
 
 func replace(t *testing.T, from string) {
 	t.Helper()
-	if _, err := Run([]string{TaskReplaceDatabase, "m", "s", "1", from}); err != nil {
+	if _, err := Run([]string{TaskReplaceDatabase, "m", "s", "1", from, "sqlite"}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -76,10 +76,10 @@ func TestIncompleteSnapshotChangesNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, content := range []string{"", sqlite[:1024], sqlite[:1024] + string(make([]byte, 1024))} {
 		write(t, map[string]string{"m/node_key": "key", "m/db.sqlite": "old", "s/" + snapshot + "/db.sqlite": content})
-		if names, err := Run([]string{TaskCheckSnapshots, "m", "s", "1", ""}); names != "" || err != nil {
+		if names, err := Run([]string{TaskCheckSnapshots, "m", "s", "1", "", "sqlite"}); names != "" || err != nil {
 			t.Errorf("got %q, %v", names, err)
 		}
-		if _, err := Run([]string{TaskReplaceDatabase, "m", "s", "1", snapshot}); err == nil {
+		if _, err := Run([]string{TaskReplaceDatabase, "m", "s", "1", snapshot, "sqlite"}); err == nil {
 			t.Error("the snapshot was restored")
 		}
 		expect(t, map[string]string{"m/db.sqlite": "old"})
@@ -101,7 +101,7 @@ func TestOnlyAnEmptyKeyWithoutALayoutIsDiscarded(t *testing.T) {
 func TestSnapshotFromBeforeATakeoverIsRestored(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write(t, map[string]string{"m/node_key": "key", "m/snapshots/" + snapshot + "/db.sqlite": sqlite})
-	name, _ := Run([]string{TaskCheckSnapshots, "m", "s", "1", ""})
+	name, _ := Run([]string{TaskCheckSnapshots, "m", "s", "1", "", "sqlite"})
 	replace(t, name)
 	expect(t, map[string]string{"m/db.sqlite": sqlite})
 }
@@ -114,4 +114,16 @@ func TestSQLiteSnapshotMayHaveTheLargestPageSize(t *testing.T) {
 			t.Errorf("%d bytes: want complete to be %t", size, want)
 		}
 	}
+}
+
+func TestSnapshotOfAnotherEngineChangesNothing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write(t, map[string]string{"m/node_key": "key", "m/db.lmdb/data.mdb": "old", "s/" + snapshot + "/db.sqlite": sqlite})
+	if names, err := Run([]string{TaskCheckSnapshots, "m", "s", "1", "", "lmdb"}); names != "" || err != nil {
+		t.Errorf("got %q, %v", names, err)
+	}
+	if _, err := Run([]string{TaskReplaceDatabase, "m", "s", "1", snapshot, "lmdb"}); err == nil {
+		t.Error("the snapshot was restored")
+	}
+	expect(t, map[string]string{"m/db.lmdb/data.mdb": "old"})
 }

@@ -12,26 +12,26 @@ import (
 	"time"
 )
 
-// A format is a kind of snapshot: its file, that file's place in the metadata directory, and its check.
+// A format is a kind of snapshot: its engine, its file, that file's place in the metadata directory, and its check.
 type format struct {
-	file, target string
-	isComplete   func(file io.ReaderAt, size int64) bool
+	engine, file, target string
+	isComplete           func(file io.ReaderAt, size int64) bool
 }
 
 // formats lacks Fjall, whose snapshots do not show whether they are complete.
 var formats = []format{
-	{file: "db.lmdb", target: "db.lmdb/data.mdb", isComplete: isCompleteLMDB},
-	{file: "data.mdb", target: "db.lmdb/data.mdb", isComplete: isCompleteLMDB},
-	{file: "db.sqlite", target: "db.sqlite", isComplete: isCompleteSQLite},
+	{engine: "lmdb", file: "db.lmdb", target: "db.lmdb/data.mdb", isComplete: isCompleteLMDB},
+	{engine: "lmdb", file: "data.mdb", target: "db.lmdb/data.mdb", isComplete: isCompleteLMDB},
+	{engine: "sqlite", file: "db.sqlite", target: "db.sqlite", isComplete: isCompleteSQLite},
 }
 
-var errIncomplete = errors.New("it is not a complete LMDB or SQLite database")
+var errIncomplete = errors.New("it is not a complete database of the node's engine")
 
 // maxSnapshots is the most names that completeSnapshots returns.
 const maxSnapshots = 2
 
 // completeSnapshots returns the names of the newest snapshots that pass the check, the newest first.
-func completeSnapshots(directory string) (names []string, err error) {
+func completeSnapshots(directory, engine string) (names []string, err error) {
 	entries, err := os.ReadDir(directory)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -44,7 +44,7 @@ func completeSnapshots(directory string) (names []string, err error) {
 		if _, err := time.Parse(time.RFC3339, entry.Name()); err != nil {
 			continue
 		}
-		_, err := checkSnapshot(filepath.Join(directory, entry.Name()))
+		_, err := checkSnapshot(filepath.Join(directory, entry.Name()), engine)
 		switch {
 		case err == nil:
 			names = append(names, entry.Name())
@@ -56,9 +56,13 @@ func completeSnapshots(directory string) (names []string, err error) {
 }
 
 // checkSnapshot returns the snapshot's format, or errIncomplete if it was interrupted or not flushed. Neither engine
-// has checksums for its rows.
-func checkSnapshot(directory string) (format, error) {
+// has checksums for its rows. A snapshot from before a change of the engine is rejected too, because Garage would ignore
+// its file and start with an empty database.
+func checkSnapshot(directory, engine string) (format, error) {
 	for _, f := range formats {
+		if f.engine != engine {
+			continue
+		}
 		file, err := os.Open(filepath.Clean(filepath.Join(directory, f.file)))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue

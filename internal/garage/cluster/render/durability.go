@@ -72,10 +72,16 @@ func SnapshotVolume(
 	switch {
 	case node.IsGateway() || d.snapshotInterval == v1beta2.SnapshotsNever:
 		return nil
-	case within(d.snapshotsDir, dirMetadata):
+	case SnapshotsUseMetadataVolume(cluster, node):
 		return status.MetadataPartition
 	}
 	return status.DataPartition
+}
+
+// SnapshotsUseMetadataVolume reports whether a storage node's snapshots are on its metadata volume, instead of on a
+// data volume.
+func SnapshotsUseMetadataVolume(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
+	return within(durabilityOf(cluster, deref(node.Spec.Storage)).snapshotsDir, dirMetadata)
 }
 
 // OperatorSnapshots reports whether the operator schedules the node's snapshots. With an interval, Garage does.

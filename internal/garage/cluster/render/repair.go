@@ -57,7 +57,8 @@ func RepairPod(node *v1beta1.GarageNode, rendered Node, image string) *corev1.Po
 	_ = toml.Unmarshal(rendered.Config, &settings) // it was encoded from this type
 	container := &out.Spec.Containers[0]
 	journal := node.Status.Repair
-	container.Args = append(container.Args, settings.MetadataSnapshotsDir, journal.ID, journal.Snapshot)
+	container.Args = append(container.Args, settings.MetadataSnapshotsDir, journal.ID, journal.Snapshot,
+		settings.DBEngine)
 	container.Resources.Limits[corev1.ResourceCPU] = resource.MustParse("500m")
 	for i, mount := range container.VolumeMounts {
 		used := mount.MountPath == dirMetadata || within(settings.MetadataSnapshotsDir, mount.MountPath)

@@ -48,6 +48,8 @@ type Input struct {
 	Rejected string
 	// Snapshots covers the metadata snapshots.
 	Snapshots fact.Fact[wait.Wait]
+	// SnapshotRequested is the set of nodes that need no further request for a snapshot now.
+	SnapshotRequested map[string]bool
 	// Rebuild covers the verification of the new replicas. TablesSynced and BlocksFetched are its milestones.
 	Rebuild                     fact.Fact[wait.Wait]
 	TablesSynced, BlocksFetched bool

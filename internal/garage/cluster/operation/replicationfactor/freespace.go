@@ -105,7 +105,7 @@ func (in Input) metadataVolume(node observe.Node) volume {
 	return volume{space: metadata, dedicated: known && !hasData && observe.MetadataUsage(node) > 0}
 }
 
-// checkFreeSpace blocks if the additional replicas of the blocks or of the metadata may not fit.
+// checkFreeSpace blocks if a metadata snapshot, or the additional replicas of the blocks or the metadata, may not fit.
 func (in Input) checkFreeSpace() wait.Wait {
 	if in.forced() {
 		return wait.Wait{}
@@ -118,8 +118,34 @@ func (in Input) checkFreeSpace() wait.Wait {
 		}
 		return cmp.Or(
 			in.whyTooSmall(node, "data", in.dataVolume, contents.Data),
-			in.whyTooSmall(node, "metadata", in.metadataVolume, contents.Metadata))
+			in.whyTooSmall(node, "metadata", in.metadataVolume, contents.Metadata),
+			in.whyNoSnapshotRoom(node))
 	}).With(wait.EditSpec("Expand the volumes"), in.forceRemedy())
+}
+
+// whyNoSnapshotRoom returns "" unless the node's next snapshot is likely to fill its volume. Garage would leave the
+// partial copy there, so that writes would fail even after the migration is cancelled.
+func (in Input) whyNoSnapshotRoom(node observe.Node) string {
+	if in.isDeferred(node) || in.SnapshotRequested[node.Name()] {
+		return ""
+	}
+
+	contents, _ := in.Contents.Get()
+	holders := slices.DeleteFunc(storageNodes(in.Snapshot), in.isDeferred)
+	database := contents.Metadata * uint64(render.Factor(in.Cluster)) / uint64(len(holders))
+	metadata := in.metadataVolume(node)
+	if usage, _ := metadata.space.Get(); metadata.dedicated {
+		database = usage.Total - min(usage.Available, usage.Total)
+	}
+
+	kind, target := "data", in.dataVolume(node)
+	if render.SnapshotsUseMetadataVolume(in.Cluster, node.GarageNode) {
+		kind, target = "metadata", metadata
+	}
+	if space, reported := target.space.Get(); reported && space.Available < database {
+		return "has too little free space on its " + kind + " volume for a snapshot of its database"
+	}
+	return ""
 }
 
 // whyTooSmall scales the usage of one kind of volume by the ratio of the factors, and gives each new node an equal

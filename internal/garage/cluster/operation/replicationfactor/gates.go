@@ -65,7 +65,7 @@ var liveChecks = []func(Input) wait.Wait{
 // restoreFactor returns the remedy of withdrawing the request. New nodes that stay would then join with the old factor.
 func (in Input) restoreFactor() wait.Remedy {
 	if len(in.Layout.Deferred) > 0 || len(in.missingNodes()) > 0 {
-		return wait.EditSpec("Remove the new nodes and restore spec.replication.factor")
+		return wait.EditSpec("Remove the new nodes, and then restore spec.replication.factor")
 	}
 	return wait.EditSpec("Restore spec.replication.factor")
 }

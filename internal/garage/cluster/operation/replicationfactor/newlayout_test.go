@@ -63,6 +63,8 @@ func TestNewNodesAreCheckedBeforeAnyNodeStops(t *testing.T) {
 			p.Info.Data = fact.Known(adminapi.Space{Available: available, Total: 900})
 		})
 	}
+	database := contents(0, 150)
+	requested := func(in *Input) { in.SnapshotRequested = map[string]bool{"a": true} }
 	twoZones := func(in *Input) { in.Cluster.Spec.Replication.ZoneRedundancyMinZones = 2 }
 	minHealthy := func(n int32) change {
 		return func(in *Input) { in.Cluster.Spec.LayoutManagement.MinNodesHealthy = &n }
@@ -76,21 +78,24 @@ func TestNewNodesAreCheckedBeforeAnyNodeStops(t *testing.T) {
 		change change
 		gate   string
 	}{
-		"ready":             {change: all()},
-		"no ID":             {change: newNode(func(n *layout.Node) { n.ID = "" }), gate: "RolesAssigned"},
-		"no response":       {change: silent, gate: "RolesAssigned"},
-		"not connected":     {change: alone, gate: "RolesAssigned"},
-		"identity conflict": {change: newNode(func(n *layout.Node) { n.Blocked = "duplicate" }), gate: "RolesAssigned"},
-		"small PVC":         {change: newNode(func(n *layout.Node) { n.Undersized = "small" }), gate: "RolesAssigned"},
-		"not deferred":      {change: func(in *Input) { in.Layout.Deferred = nil }, gate: "RolesAssigned"},
-		"another version":   {change: older, gate: "RolesAssigned"},
-		"Garage 2.0":        {change: tooOld, gate: "FactorSupported"},
-		"one zone":          {change: twoZones, gate: "EnoughNodes"},
-		"adds a zone":       {change: all(twoZones, newNode(func(n *layout.Node) { n.Role.Zone = "other" }))},
-		"enough healthy":    {change: minHealthy(3)},
-		"too few healthy":   {change: minHealthy(4), gate: "MinNodesHealthy"},
-		"data just fits":    {change: all(space(100, 900), newSpace(800))},
-		"data does not fit": {change: all(space(100, 900), newSpace(799)), gate: "EnoughSpace"},
+		"ready":                 {change: all()},
+		"no ID":                 {change: newNode(func(n *layout.Node) { n.ID = "" }), gate: "RolesAssigned"},
+		"no response":           {change: silent, gate: "RolesAssigned"},
+		"not connected":         {change: alone, gate: "RolesAssigned"},
+		"identity conflict":     {change: newNode(func(n *layout.Node) { n.Blocked = "duplicate" }), gate: "RolesAssigned"},
+		"small PVC":             {change: newNode(func(n *layout.Node) { n.Undersized = "small" }), gate: "RolesAssigned"},
+		"not deferred":          {change: func(in *Input) { in.Layout.Deferred = nil }, gate: "RolesAssigned"},
+		"another version":       {change: older, gate: "RolesAssigned"},
+		"Garage 2.0":            {change: tooOld, gate: "FactorSupported"},
+		"one zone":              {change: twoZones, gate: "EnoughNodes"},
+		"adds a zone":           {change: all(twoZones, newNode(func(n *layout.Node) { n.Role.Zone = "other" }))},
+		"enough healthy":        {change: minHealthy(3)},
+		"too few healthy":       {change: minHealthy(4), gate: "MinNodesHealthy"},
+		"data just fits":        {change: all(space(100, 900), newSpace(800))},
+		"data does not fit":     {change: all(space(100, 900), newSpace(799)), gate: "EnoughSpace"},
+		"snapshot just fits":    {change: all(database, space(150, 900), newSpace(800))},
+		"snapshot does not fit": {change: all(database, space(149, 900), newSpace(800)), gate: "EnoughSpace"},
+		"snapshot is written":   {change: all(database, requested, space(149, 900), newSpace(800))},
 	} {
 		plan := Decide(inputIn(v1beta2.FactorValidating, growing, c.change))
 

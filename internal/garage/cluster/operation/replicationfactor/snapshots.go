@@ -63,7 +63,17 @@ func (m *Memory) checkSnapshots(snap observe.Snapshot, now time.Time) wait.Wait 
 	return forEach(GateSnapshots, storageNodes(snap), func(node observe.Node) string {
 		why, _ := m.snapshots[node.Name()].state(now, m.lifetime(now))
 		return why
-	}).With(wait.EditSpec("Make sure that the metadata volumes have room for a snapshot"))
+	}).With(wait.EditSpec("Make sure that the snapshot volumes, by default the data volumes, have room for the database"))
+}
+
+// requestedSnapshots returns Input.SnapshotRequested.
+func (m *Memory) requestedSnapshots(now time.Time) map[string]bool {
+	requested := map[string]bool{}
+	for name, s := range m.snapshots {
+		_, due := s.state(now, m.lifetime(now))
+		requested[name] = !due
+	}
+	return requested
 }
 
 func (m *Memory) takeSnapshots(ctx context.Context, env step.Env, snap observe.Snapshot) error {

@@ -216,6 +216,7 @@ func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapsho
 		in.Unsynced = fact.Known(mostUrgent(moving, failed))
 		in.Contents = readContents(ctx, env, snap)
 		in.Snapshots = fact.Known(m.checkSnapshots(snap, in.Now))
+		in.SnapshotRequested = m.requestedSnapshots(in.Now)
 		if len(wait.Check(in, specChecks...)) == 0 {
 			in.PVCProblems = pvcProblems(ctx, env.Live, snap)
 			in.Rejected = whyTaskRejected(in, func(node observe.Node, pod *corev1.Pod) error {
