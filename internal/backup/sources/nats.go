@@ -69,7 +69,7 @@ func (a Access) Accounts(ctx context.Context, sources []v1alpha1.NATSSource) ([]
 		}
 		for _, ref := range refs {
 			if slices.ContainsFunc(accounts, func(other Account) bool { return other.Name.Name == ref.Name }) {
-				return nil, Invalid("Remove one entry, or move it to another schedule",
+				return nil, Invalid("Remove one entry, or select a copy of that NatsConnection with another name",
 					"spec.sources.nats selects two NatsConnections named %s, or one twice", ref.Name)
 			}
 			account, err := a.Account(ctx, ref)

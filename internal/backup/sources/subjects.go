@@ -1,6 +1,7 @@
 package sources
 
 import (
+	"encoding/json"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
@@ -9,10 +10,9 @@ import (
 const (
 	// userPoll is the interval while the auth controller issues a temporary user.
 	userPoll = time.Second
-	// maxSubjects is the number of subjects that fit in the permissions of one NatsUser.
-	maxSubjects = 256
-	// maxNamedStreams bounds the size of the user's JWT.
-	maxNamedStreams = 23
+	// maxSubjectsSize limits the encoded subjects, in bytes, so that a login with the user's JWT fits in 4 KiB. That is
+	// the default limit of nats-server before 2.15.4.
+	maxSubjectsSize = 1900
 )
 
 // allowedSubjects returns the subjects to which a Job publishes. Without streams to restore, no request changes
@@ -44,7 +44,10 @@ func allowedSubjects(domain string, restored []task.Target) (subjects []string) 
 			subjects = append(subjects, "$JS."+domain+".API."+request)
 		}
 	}
-	if len(restored) > maxNamedStreams || len(subjects) > maxSubjects {
+
+	encoded, _ := json.Marshal(subjects) // strings always encode
+	namesStreams := len(restored) > 0 && restored[0].As != "*"
+	if namesStreams && len(encoded) > maxSubjectsSize {
 		return allowedSubjects(domain, []task.Target{{As: "*", Overwrite: true}})
 	}
 	return subjects

@@ -46,6 +46,7 @@ var allowed = map[string]map[string]rule{
 		"jetstream.max_memory_store": raised,
 		"jetstream.max_file_store":   raised,
 		"max_payload":                always,
+		"max_control_line":           always,
 		"leafnodes.remotes":          always,
 		"tls.verify":                 always,
 		"tls.ca_file":                always,

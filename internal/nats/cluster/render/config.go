@@ -10,6 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"k8s.io/apimachinery/pkg/util/version"
+
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
@@ -32,6 +34,7 @@ type config struct {
 	ServerTags          []string          `json:"server_tags,omitempty"`
 	ServerMetadata      map[string]string `json:"server_metadata,omitempty"`
 	MaxPayload          int64             `json:"max_payload,omitempty"`
+	MaxControlLine      int               `json:"max_control_line,omitempty"`
 	TLS                 *tlsConfig        `json:"tls,omitempty"`
 	Cluster             *clusterConfig    `json:"cluster,omitempty"`
 	JetStream           *jetStreamConfig  `json:"jetstream,omitempty"`
@@ -123,12 +126,23 @@ func configFor(p plan, ordinal int) config {
 
 	if p.trust != nil {
 		out.Operator = p.trust.OperatorJWT
+		out.MaxControlLine = maxControlLine(p.cluster.Spec.Version)
 		out.Resolver = resolverFor(p.resolverKind())
 		if p.resolverKind() == v1beta1.ResolverFull && AccountSyncTime(p.cluster) > 0 {
 			out.Resolver.Interval = accountInterval.String()
 		}
 	}
 	return out
+}
+
+// maxControlLine returns the max_control_line with which a server accepts a login of 64 KiB, or 0 if that is its
+// default. The earlier limit of 4 KiB is too small for the JWT of a user with access to a few buckets.
+func maxControlLine(serverVersion string) int {
+	parsed, err := version.ParseGeneric(serverVersion)
+	if err == nil && parsed.AtLeast(version.MustParseGeneric("2.15.4")) {
+		return 0
+	}
+	return 64 << 10
 }
 
 // accountInterval is the account sync period for servers without a PVC, which restart with no accounts. A whole rollout

@@ -15,6 +15,7 @@ import (
 func TestExtraConfigCannotOverrideASpecField(t *testing.T) {
 	// These have their own checks: checkExtraTLS, and that of spec.zones.
 	checkedElsewhere := []string{"tls.ca_file", "tls.verify", "tls.verify_and_map", "jetstream.unique_tag"}
+	const onlyADefault = "max_control_line" // no spec field sets it
 
 	for _, path := range render.ConfigKeys() {
 		section, key, isNested := strings.Cut(path, ".")
@@ -22,7 +23,7 @@ func TestExtraConfigCannotOverrideASpecField(t *testing.T) {
 			section = ""
 			key = path
 		}
-		if !render.IsManaged(section, key) && !slices.Contains(checkedElsewhere, path) {
+		if !render.IsManaged(section, key) && !slices.Contains(checkedElsewhere, path) && path != onlyADefault {
 			t.Errorf("spec.extraConfig can override %s: add it to managedKeys or managedSectionKeys in extra.go", path)
 		}
 	}

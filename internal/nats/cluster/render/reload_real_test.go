@@ -79,6 +79,7 @@ func keyChanges(r rootFS) map[string][]keyChange {
 			},
 		},
 		"max_payload":      {{what: "raised", to: 4 << 20, reload: true, seen: []string{"max_payload"}}},
+		"max_control_line": {{what: "raised", to: 128 << 10, reload: true, seen: []string{"max_control_line"}}},
 		"jetstream.domain": {{what: "set", to: "edge", seen: []string{"jetstream", "config", "domain"}}},
 		"tls.ca_file": { // /varz does not show CAs, so TestClientCertificatesAreReloaded checks the effect with clients
 			{what: "set", to: r.path("/etc/nats-client-tls/ca.crt"), reload: true, seen: []string{"config_digest"}},

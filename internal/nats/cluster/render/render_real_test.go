@@ -23,6 +23,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nats.go"
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/common"
@@ -89,6 +91,35 @@ func TestRealServerReadsConfig(t *testing.T) {
 	}
 }
 
+// Declared access to a few buckets makes a JWT longer than the default limit of older servers.
+func TestRealServerAcceptsALargeLogin(t *testing.T) {
+	operator := testjwt.NewOperator("main")
+	subjects := []string{strings.Repeat("a", 46<<10)} // about 62 KiB in a JWT
+	credentials := operator.System.User("large", jwt.Permissions{Pub: jwt.Permission{Allow: subjects}})
+
+	for version, program := range realnats.Programs(t) {
+		t.Run(version, func(t *testing.T) {
+			out := mustRender(t, quickstartWith(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
+				spec.Version = version
+				spec.Replicas = 1
+				spec.Auth = &v1beta1.Auth{}
+				in.Trust = trust(operator)
+			}))
+			box := newRootFS(t)
+			base := ports.Reserve(t, 2)[0]
+			start(t, program, box.write(t, "demo-0", box.relocate(out.Servers[0].Config, base)))
+
+			gomega.NewWithT(t).Eventually(func() error {
+				conn, err := nats.Connect(fmt.Sprint("127.0.0.1:", base), nats.UserCredentialBytes(credentials))
+				if err == nil {
+					conn.Close()
+				}
+				return err
+			}, 20*time.Second, 50*time.Millisecond).Should(gomega.Succeed())
+		})
+	}
+}
+
 // A real server reports the rendered revision, tags and limits, and exits after the Pod's preStop command.
 func TestRealServerReportsRevision(t *testing.T) {
 	for version, program := range realnats.Programs(t) {
@@ -112,16 +143,16 @@ func TestRealServerReportsRevision(t *testing.T) {
 				return func() (int, error) { return status(url + path) }
 			}
 
-			nats := pod.Containers[0]
-			g.Eventually(probe(nats.StartupProbe.HTTPGet.Path), 20*time.Second, 50*time.Millisecond).Should(gomega.Equal(200))
-			for _, path := range []string{nats.ReadinessProbe.HTTPGet.Path, nats.LivenessProbe.HTTPGet.Path} {
+			server := pod.Containers[0]
+			g.Eventually(probe(server.StartupProbe.HTTPGet.Path), 20*time.Second, 50*time.Millisecond).Should(gomega.Equal(200))
+			for _, path := range []string{server.ReadinessProbe.HTTPGet.Path, server.LivenessProbe.HTTPGet.Path} {
 				if code, err := status(url + path); code != 200 {
 					t.Errorf("%s answers %d, %v", path, code, err)
 				}
 			}
 			expectVarz(t, url, version, out)
 
-			stop := nats.Lifecycle.PreStop.Exec.Command
+			stop := server.Lifecycle.PreStop.Exec.Command
 			args := append([]string(nil), stop[1:]...)
 			for i := range args {
 				args[i] = strings.ReplaceAll(args[i], "/var/run/nats", box.path("/var/run/nats"))

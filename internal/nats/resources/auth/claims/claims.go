@@ -23,6 +23,8 @@ import (
 const (
 	// maxSize limits a JWT without revocations, in bytes, so that a status has room for it and for revocations.
 	maxSize = 172 << 10
+	// maxUserSize limits a user's JWT, in bytes, so that it fits in the 64 KiB that a server accepts as a login.
+	maxUserSize = 63 << 10
 	// envelopeSize allows for the header, the signature and the claims that signing adds.
 	envelopeSize = 512
 )

@@ -97,8 +97,8 @@ func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.User
 		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.%v.", errAccess).
 			With(wait.EditSpec("Correct the spec"))
 	}
-	if Size(claims) > maxSize {
-		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would be too large.").
+	if Size(claims) > maxUserSize {
+		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would be too large for a login.").
 			With(wait.EditSpec("Remove permissions"))
 	}
 	return claims, Validate(claims)
