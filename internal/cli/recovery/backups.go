@@ -198,9 +198,8 @@ func (r *Recovery) isUndeclaredBucket(f *folder, item task.Item) bool {
 	schedule := f.schedule
 	isTenant := cmp.Or(sources.NamespaceOf(item, schedule.Spec.Sources), schedule.Namespace) != schedule.Namespace
 	declares := func(m *unstructured.Unstructured) bool {
-		alias, _, _ := unstructured.NestedString(m.Object, "spec", "globalAlias")
-		return m.GetKind() == "GarageBucket" && m.GetNamespace() == schedule.Namespace &&
-			cmp.Or(alias, m.GetName()) == item.Name
+		declared, _ := declaredItem(m)
+		return declared.Kind == task.Bucket && declared.Name == item.Name && m.GetNamespace() == schedule.Namespace
 	}
 	isBucket := item.Kind == task.Bucket && item.Name != task.Any
 	return isBucket && isTenant && !slices.ContainsFunc(r.Manifests, declares)

@@ -21,13 +21,18 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	jetstreamv1beta1 "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
+	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 )
 
 // pollInterval is how often the resources are read while the servers start.
@@ -99,6 +104,36 @@ func (r *Recovery) checkManifests(context.Context) error {
 			}
 		}
 		manifest.SetNamespace(cmp.Or(manifest.GetNamespace(), r.Session.Namespace))
+	}
+	return nil
+}
+
+// controllers has the controller of each API group whose resources the recovery waits for.
+var controllers = map[string]string{
+	v1beta2.GroupVersion.Group:          garagecontroller.Owner,
+	natscluster.GroupVersion.Group:      natscontroller.Owner,
+	authv1beta1.GroupVersion.Group:      authcontroller.Owner,
+	jetstreamv1beta1.GroupVersion.Group: jetstreamcontroller.Owner,
+}
+
+// checkControllers refuses a manifest whose controller is not installed, because it would never get a status. It
+// accepts everything if the user can see no controller at all.
+func (r *Recovery) checkControllers(ctx context.Context) error {
+	operators, _ := r.Session.Operators(ctx)
+	if len(operators) == 0 {
+		return nil
+	}
+
+	for _, manifest := range r.Manifests {
+		name, hasController := controllers[manifest.GroupVersionKind().Group]
+		if !hasController || !hasStatus(manifest) {
+			continue
+		}
+		if _, found := kube.FindOperator(operators, name, manifest.GetNamespace()); !found {
+			return refuse("%s %s needs %s, which is not installed for that namespace. Install the charts with the values "+
+				"of the lost cluster, including auth.systemConnection for NATS accounts",
+				manifest.GetKind(), nameOf(manifest), name)
+		}
 	}
 	return nil
 }

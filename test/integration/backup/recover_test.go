@@ -102,10 +102,12 @@ func TestRecover(t *testing.T) {
 	f.Must(f.admin.DeleteBucket(ctx, id))
 
 	command := "recover -f " + f.manifests(schedule+" nightly "+spec, "GarageBucket photos "+cluster,
+		"GarageBucket unsaved "+cluster,
 		"GarageKey kept "+cluster, "GarageKey later "+cluster, "GarageKey rotated "+cluster+", rotation: {revision: b}",
 		"NatsAccount spare operatorRef: {name: demo}", backup+" once scheduleName: nightly")
 	expect(command+" <<< yes", cli.ExitNo, "--previous-cluster old", "do not declare GarageKey removed",
-		"rotated was rotated after the backup", "/later gets new keys", "To restore 1 Secrets")
+		"rotated was rotated after the backup", "/later gets new keys", "To restore 1 Secrets",
+		"No data is restored for GarageBucket "+f.home+"/unsaved")
 	f.Expect(f.Exists("Secret", "kept") || f.Exists("GarageBucket", "photos")).To(gomega.BeFalse())
 	expect(command+" --skip "+f.home+"/nightly", cli.ExitNo, "To restore 1 Secrets")
 	expect(fmt.Sprintf("%s --skip %s/nightly --identities %[2]s/nightly=none", command, f.home), cli.ExitNo,
@@ -117,7 +119,7 @@ func TestRecover(t *testing.T) {
 	expect(command+" <<< old", cli.ExitNo, "demo/photos 1 of 1", "Missing demo/photos: a Garage administrator must",
 		"Applying the schedules")
 	f.Expect(must.Return(f.admin.GetBucketByAlias(ctx, "photos"))(f).Website.Enabled).To(gomega.BeFalse())
-	expect(command+" --previous-cluster old", 0, "has done this")
+	expect(command+" --previous-cluster old", 0, "has done this", "no data was restored for 1 of")
 	f.await(f.home, backup, "once", v1alpha1.ReasonSkipped)
 
 	t.Log("After the schedule's first backup, another attempt neither restores it nor forgets the previous cluster.")
