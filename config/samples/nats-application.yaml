@@ -23,7 +23,7 @@ spec:
 ---
 apiVersion: nats.mikluko.io/v1beta1
 kind: NatsConnection
-metadata: {name: nats, namespace: billing}
+metadata: {name: billing, namespace: billing}
 spec:
   servers: ["nats://demo.default.svc:4222"]
   credentials:
@@ -33,7 +33,7 @@ apiVersion: jetstream.nats.mikluko.io/v1beta1
 kind: NatsStream
 metadata: {name: invoices, namespace: billing}
 spec:
-  connectionRef: {name: nats}
+  connectionRef: {name: billing}
   subjects: ["invoices.>"]
   replicas: 3
   maxBytes: 1Gi
@@ -48,7 +48,7 @@ apiVersion: jetstream.nats.mikluko.io/v1beta1
 kind: NatsKeyValue
 metadata: {name: settings, namespace: billing}
 spec:
-  connectionRef: {name: nats}
+  connectionRef: {name: billing}
   replicas: 3
 ---
 apiVersion: auth.nats.mikluko.io/v1beta1

@@ -91,7 +91,10 @@ func TestGuideScalesFromAndToOneServer(t *testing.T) {
 
 	setReplicas("streams.yaml", 1, 1)
 	f.follow("Replicate the streams")
+	retired := f.Run("kubectl get pvc data-demo-1-0 -o jsonpath={.spec.volumeName}")
 	recreate(1)
+	f.Follow(f.page.Section("Delete the old disk"), "VOLUME", retired)
+	f.Run("kubectl wait --for=delete --timeout=2m pv/" + retired)
 
 	f.follow("Go back to the old disk")
 	f.Expect(inventory.Diff(original, listAccounts())).To(gomega.BeEmpty(), "on the old disk")
