@@ -18,7 +18,7 @@ const explainAfter = time.Minute
 const idleKey = ""
 
 // A ProgressLog prints one line for each step of a cluster's operations. It adds the causes if a step is
-// slow, and also the remedies if it is blocked. The zero value is ready to use.
+// slow or has no name, and also the remedies if it is blocked. The zero value is ready to use.
 type ProgressLog struct {
 	entries  map[string]logEntry
 	blocked  string
@@ -56,6 +56,11 @@ func (l *ProgressLog) Print(p *view.Printer, c *Cluster, now time.Time) {
 		next := logEntry{title: o.logTitle(), message: strings.Join(details, "\n"), printed: now}
 		stamp := now.Format(time.TimeOnly)
 		switch {
+		case last.title != next.title && o.needsCauses():
+			for _, cause := range o.Causes {
+				p.Field(view.Cyan, stamp, o.logCause(cause))
+			}
+			next.message = strings.Join(o.Causes, "\n")
 		case last.title != next.title:
 			p.Field(view.Cyan, stamp, next.title)
 			next.message = "" // the causes are not printed yet
@@ -73,6 +78,23 @@ func (l *ProgressLog) Print(p *view.Printer, c *Cluster, now time.Time) {
 		l.progress = c.Progress
 		p.Field(view.Cyan, now.Format(time.TimeOnly), c.Progress)
 	}
+}
+
+// needsCauses reports whether only the causes say what the operation waits for. The title is then a bare word such as
+// "Reload", or names no change at all.
+func (o Operation) needsCauses() bool {
+	return len(o.Causes) > 0 && (o.logTitle() == o.Name || !o.isPlanned())
+}
+
+// logCause returns a cause as a line that needs no title.
+func (o Operation) logCause(cause string) string {
+	switch {
+	case o.isPlanned():
+		return msgfmt.Because(o.Name, cause)
+	case withoutWaiting(cause) != cause:
+		return cause
+	}
+	return msgfmt.Because("Waiting", cause)
 }
 
 // logTitle returns the operation with its current step on one line.
