@@ -4,14 +4,12 @@ package backup_test
 
 import (
 	"context"
-	"io"
 	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -46,8 +44,9 @@ type drill struct {
 	// endpoint is the address of offsite in the cluster, and garage reaches the cluster's Garage from the test.
 	endpoint string
 	garage   *realgarage.Server
-	bin, git string
-	plugin   func(context.Context, ...string) *exec.Cmd
+	// git is the directory with the manifests.
+	git      string
+	terminal *framework.Terminal
 }
 
 func value[T any](result T, err error) func(*drill) T {
@@ -62,12 +61,20 @@ func value[T any](result T, err error) func(*drill) T {
 // Kubernetes cluster, and compares everything that the applications had.
 func TestRecoveryFromTotalLoss(t *testing.T) {
 	tier.FullOnly(t)
-	d := &drill{T: t, Gomega: gomega.NewWithT(t), bin: t.TempDir(), git: t.TempDir()}
+	guide := framework.ReadPage(t, "how-to/disaster-recovery.md")
+	d := &drill{T: t, Gomega: gomega.NewWithT(t), git: t.TempDir()}
+	steps := guide.Section("Recover everything from Git and backups").Commands()
+	d.Expect(steps).To(gomega.HaveLen(3)) // startCluster takes the place of the first, which TestInstall covers
+	recoverAll := "timeout 20m " + strings.Replace(steps[2], "clusters/production", d.git, 1)
+
 	d.startOffsite()
 	d.startCluster()
-	d.commit()
-	manifests := " -f " + d.git + " -f testdata/servers.yaml -f testdata/streams.yaml"
-	d.kubectl("apply" + manifests + " -f testdata/contractor.yaml")
+	vault := d.commit()
+	createSecrets := "kubectl create namespace storage\n" + strings.NewReplacer("-n default", "-n storage",
+		"KEY_ID", vault.AccessKey, "SECRET_KEY", vault.SecretKey, "PASSWORD", "drill").Replace(steps[1])
+	d.terminal.Run(createSecrets)
+	d.kubectl("apply -k " + d.git)
+	d.kubectl("apply -f testdata/contractor.yaml")
 	d.awaitResources()
 
 	users := map[string][]byte{"orders": d.user("app"), "billing": d.user("billing")}
@@ -76,8 +83,8 @@ func TestRecoveryFromTotalLoss(t *testing.T) {
 	value(d.connect(formerUser))(d)
 	value(formerKey.List(t.Context(), d.garage))(d)
 	d.fill(users)
-	d.holdfast("backup nightly -n messaging", "")
-	d.holdfast("backup nightly -n storage", "")
+	d.backUp("messaging")
+	d.backUp("storage")
 
 	before := d.inventory(users)
 	maps.DeleteFunc(before, func(path, _ string) bool { return strings.Contains(path, formerKey.AccessKey) })
@@ -94,7 +101,9 @@ func TestRecoveryFromTotalLoss(t *testing.T) {
 		d.link = &slowLink{drill: d, user: users["orders"], killsServer: killsServer}
 		d.startCluster()
 
-		output := d.holdfast("recover"+manifests, previous)
+		d.terminal.Run(createSecrets)
+		d.terminal.Input = previous
+		output := d.terminal.Run(recoverAll)
 
 		d.Expect(inventory.Diff(before, d.inventory(users))).To(gomega.BeEmpty())
 		d.link.expectHardRestore()
@@ -103,9 +112,10 @@ func TestRecoveryFromTotalLoss(t *testing.T) {
 		d.Expect(d.connect(formerUser)).Error().To(gomega.MatchError(nats.ErrAuthorization))
 		d.Expect(formerKey.List(t.Context(), d.garage)).Error().To(gomega.MatchError(gomega.ContainSubstring("403")))
 		d.awaitResources()
+		d.terminal.Follow(guide.Section("Check the result"))
 		d.work(users["orders"])
 	}
-	d.holdfast("backup nightly -n storage", "")
+	d.backUp("storage")
 }
 
 func (d *drill) startOffsite() {
@@ -148,7 +158,7 @@ func (d *drill) startCluster() {
 		d.Expect(d.env.Use(ctx, system)).To(gomega.Succeed())
 	}
 
-	d.plugin = value(d.env.BuildPlugin(ctx, d.bin))(d)
+	d.terminal = d.env.NewTerminal(ctx, d.T, "default")
 	var toOffsite http.RoundTripper = &http.Transport{}
 	if d.link != nil {
 		toOffsite = d.link
@@ -175,33 +185,21 @@ func (d *drill) forward(from net.Listener, to string, transport http.RoundTrippe
 	return server.URL
 }
 
-// commit writes the manifests that depend on the destination.
-func (d *drill) commit() {
+// commit creates the destination, and writes the manifests. They have the Secrets of "messaging", but not of "storage".
+func (d *drill) commit() realgarage.Bucket {
 	vault := value(realgarage.NewBucket(d.Context(), d.offsite, "backups"))(d)
-	for namespace, source := range map[string]string{
-		"messaging": "nats: [{connectionRef: {name: orders}}, {connectionRef: {name: billing}}]",
-		"storage":   "garage: [{clusterRef: {name: garage}}]",
-	} {
-		manifest := strings.NewReplacer("NAMESPACE", namespace, "SOURCE", source, "ENDPOINT", d.endpoint,
-			"KEY", vault.AccessKey, "SECRET", vault.SecretKey).Replace(string(value(os.ReadFile("testdata/namespace.yaml"))(d)))
-		d.Expect(os.WriteFile(filepath.Join(d.git, namespace+".yaml"), []byte(manifest), 0o600)).To(gomega.Succeed())
+	placeholders := strings.NewReplacer("ENDPOINT", d.endpoint, "KEY_ID", vault.AccessKey, "SECRET_KEY", vault.SecretKey)
+	for _, name := range []string{"kustomization.yaml", "backups.yaml", "servers.yaml", "streams.yaml"} {
+		manifest := placeholders.Replace(string(value(os.ReadFile(filepath.Join("testdata", name)))(d)))
+		d.Expect(os.WriteFile(filepath.Join(d.git, name), []byte(manifest), 0o600)).To(gomega.Succeed())
 	}
+	return vault
 }
 
 func (d *drill) kubectl(line string) { value(d.env.Kubectl(d.Context(), strings.Fields(line)...))(d) }
 
-func (d *drill) holdfast(line, input string) string {
-	ctx, cancel := context.WithTimeout(d.Context(), 20*time.Minute)
-	defer cancel()
-	d.Log("kubectl holdfast " + line)
-	var output strings.Builder
-	cmd := d.plugin(ctx, strings.Fields(line)...)
-	both := io.MultiWriter(&output, d.Output())
-	cmd.Stdin = strings.NewReader(input + "\n")
-	cmd.Stdout = both
-	cmd.Stderr = both
-	d.Expect(cmd.Run()).To(gomega.Succeed())
-	return output.String()
+func (d *drill) backUp(namespace string) {
+	d.terminal.Run("timeout 20m kubectl holdfast backup nightly -n " + namespace)
 }
 
 func (d *drill) secret(namespace, name, field string) []byte {
