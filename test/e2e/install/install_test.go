@@ -24,9 +24,10 @@ import (
 )
 
 const (
-	root     = "../../.."
-	samples  = "--filename=config/samples/quickstart.yaml,config/samples/garage-quickstart.yaml"
-	identity = "-o=custom-columns=:metadata.name,:metadata.uid,:metadata.deletionTimestamp"
+	root         = "../../.."
+	garageSample = "config/samples/garage-quickstart.yaml"
+	samples      = "--filename=config/samples/quickstart.yaml," + garageSample
+	identity     = "-o=custom-columns=:metadata.name,:metadata.uid,:metadata.deletionTimestamp"
 )
 
 // TestInstall follows the install guide with a private registry, and removes the operators again. Their images are not
@@ -37,13 +38,15 @@ func TestInstall(t *testing.T) {
 	registry := startRegistry(t)
 	registry.faults.private.Store(true)
 	env := startClusterOf(t, "e2e-install", 2)
-	loadServers(t, env)
+	garageImage := images.QuickGarage(env.Box)
+	loadServers(t, env, garageImage)
 	registry.serveInNodes(t, env.Cluster)
 
 	page := framework.ReadPage(t, "install.md")
 	values := filepath.Join(t.TempDir(), "values.yaml")
 	placeholders := strings.NewReplacer("registry.example.com", registry.address, "values.yaml", values,
-		"USER", publisher.Username, "PASSWORD", publisher.Password, "make deploy", "make deploy "+registry.login)
+		"USER", publisher.Username, "PASSWORD", publisher.Password, "make deploy", "make deploy "+registry.login,
+		garageSample, copyGarageSample(t, garageImage))
 	follow := func(heading string) {
 		for _, line := range page.Section(heading).Commands() {
 			run(t, "bash", "-ec", placeholders.Replace(line))
@@ -59,6 +62,8 @@ func TestInstall(t *testing.T) {
 	follow("Check the installation")
 	withoutOperators := run(t, "kubectl", "get", "pods", "--field-selector=spec.nodeName=node-1")
 	g.Expect(withoutOperators).To(gomega.ContainSubstring("demo-"))
+	expectStreamDelivers(t, env)
+	expectBucketStores(t, env)
 
 	run(t, "kubectl", "delete", "natsstream/orders", "--timeout=5m")
 	run(t, "kubectl", "delete", "natsconnection/demo", "--timeout=5m")
@@ -138,10 +143,19 @@ func startClusterOf(t *testing.T, name string, nodes int) *framework.Env {
 }
 
 // loadServers loads the images that a real cluster pulls from other projects.
-func loadServers(t *testing.T, env *framework.Env) {
+func loadServers(t *testing.T, env *framework.Env, garageImage string) {
 	t.Helper()
-	must.Succeed(t, env.LoadImages(t.Context(), images.NATSServer(toolbox.Newest(toolbox.NATSServers)), images.Exporter,
-		images.GarageServer(toolbox.Newest(toolbox.GarageServers))))
+	natsImage := images.NATSServer(toolbox.Newest(toolbox.NATSServers))
+	must.Succeed(t, env.LoadImages(t.Context(), natsImage, images.Exporter, garageImage))
+}
+
+// copyGarageSample returns the path of a copy of the Garage sample whose cluster runs the image.
+func copyGarageSample(t *testing.T, image string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "garage.yaml")
+	manifest := strings.Replace(readFile(t, root, garageSample), "\nspec:\n", "\nspec:\n  image: "+image+"\n", 1)
+	must.Succeed(t, os.WriteFile(path, []byte(manifest), 0o600))
+	return path
 }
 
 func awaitSamples(t *testing.T) {

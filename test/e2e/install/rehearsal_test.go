@@ -18,9 +18,11 @@ import (
 	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/holdfast-dev/holdfast/test/cluster/images"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
+	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
 // The locations and versions that the install guide and the GitOps samples name.
@@ -154,7 +156,7 @@ func (r rehearsal) expectLifecycle(t *testing.T, program, installSection string)
 	t.Helper()
 	g := gomega.NewWithT(t)
 	env := startCluster(t, "e2e-rehearsal")
-	loadServers(t, env)
+	loadServers(t, env, images.GarageServer(toolbox.Newest(toolbox.GarageServers)))
 	installLocalPath(t, env)
 	r.registry.serveInNodes(t, env.Cluster)
 

@@ -112,15 +112,16 @@ func (c *Clients) UseS3(ctx context.Context) error {
 	return nil
 }
 
-type dialer func(network, address string) (net.Conn, error)
+// A Dialer connects a NATS client through a function.
+type Dialer func(network, address string) (net.Conn, error)
 
 // Dial implements nats.CustomDialer.
-func (d dialer) Dial(network, address string) (net.Conn, error) { return d(network, address) }
+func (d Dialer) Dial(network, address string) (net.Conn, error) { return d(network, address) }
 
 // useJetStream publishes the next message to a stream through the Service, and reads all of them.
 func (c *Clients) useJetStream(ctx context.Context) error {
 	dial := func(network, address string) (net.Conn, error) { return c.Cluster.Dial(ctx, network, address) }
-	conn, err := nats.Connect(c.serviceHost(c.NATS), nats.SetCustomDialer(dialer(dial)), nats.SkipHostLookup(),
+	conn, err := nats.Connect(c.serviceHost(c.NATS), nats.SetCustomDialer(Dialer(dial)), nats.SkipHostLookup(),
 		nats.NoReconnect())
 	if err != nil {
 		return err
