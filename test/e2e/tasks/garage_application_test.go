@@ -16,24 +16,11 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
-// applyGarageSample applies a file of config/samples.
-func (f *fixture) applyGarageSample(name string, replace ...string) {
-	f.Helper()
-	f.Must(f.Apply(f.Context(), f.Namespace, os.DirFS(f.Box.Root), "config/samples/"+name, replace...))
-}
-
-// startSingleGarage starts one node with the bucket "data" and the key "app".
-func (f *fixture) startSingleGarage() {
-	f.Helper()
-	f.applyGarageSample("garage-single-node.yaml")
-	f.Run("kubectl wait garagecluster/garage garagebucket/data garagekey/app --for=condition=Ready --timeout=10m")
-}
-
 func TestGuideGivesAnApplicationABucket(t *testing.T) {
 	f := start(t, "how-to/garage-clients.md")
 	aws := must.Return(f.Box.Program(f.Context(), "awscli", "aws"))(f)
 	f.Must(os.Symlink(aws, filepath.Join(f.Dir, "aws")))
-	f.startSingleGarage()
+	f.createSampleClusters()
 	before := f.inventoryOfGarage()
 
 	f.save("photos.yaml", "Create a bucket and a key")

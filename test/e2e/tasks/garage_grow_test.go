@@ -27,7 +27,7 @@ const (
 
 func TestGuideGrowsGarageToThreeNodes(t *testing.T) {
 	f := start(t, garageGrowthPage)
-	f.startSingleGarage()
+	f.createSampleClusters()
 	f.fillGarageBucket()
 	before := f.inventoryOfGarage()
 

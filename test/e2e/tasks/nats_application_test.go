@@ -46,6 +46,10 @@ func TestConnectAnApplicationToNATS(t *testing.T) {
 
 	f.expectBillingWorks()
 	f.Expect(inventory.Diff(before, f.inventoryOfNATS("demo", neighbour))).To(gomega.BeEmpty())
+
+	f.replace("NAMESPACE", "billing", "kubectl delete", "kubectl delete --timeout=5m")
+	f.follow("Clean up")
+	f.Expect(inventory.Diff(before, f.inventoryOfNATS("demo", neighbour))).To(gomega.BeEmpty())
 }
 
 // forwardClientPort is the reader's second terminal. It listens on an address of its own, which it gives to "nats".
