@@ -39,7 +39,10 @@ func startRook(t *testing.T, up func(context.Context, string, io.Writer) (*rooke
 			t.Log(env.Diagnostics(ctx))
 		}
 	})
-	t.Log(f.ceph("version"), f.kubectl("exec deployment/rook-ceph-operator -- rook version"))
+	t.Log(f.ceph("version"))
+	if env.RookDir != "" {
+		t.Log(f.kubectl("exec deployment/rook-ceph-operator -- rook version"))
+	}
 	return f
 }
 

@@ -36,11 +36,24 @@ const (
 		`
 	addLVMNode = `[{"op": "add", "path": "/spec/storage/nodes/-", "value": {
 		"name": "` + rookenv.SpareNode + `", "devicePathFilter": "^/dev/disk/by-id/virtio-data",
-		"config": {"encryptedDevice": "true", "metadataDevice": "vdb"}}}]`
+		"config": {"encryptedDevice": "%t", "metadataDevice": "vdb"}}}]`
 )
 
-// Rook creates two encrypted OSDs that share a metadata device. Their node runs in a QEMU guest, because device-mapper
-// cannot be confined to a container.
+// Two OSDs share a metadata device, and run from stand-ins for Rook's Deployments. Their node runs in a QEMU guest,
+// because device-mapper cannot be confined to a container.
+func TestGuideReplacesAnOSDThatSharesAMetadataDevice(t *testing.T) {
+	tier.FullOnly(t)
+	if guest.Inside() {
+		runLVMNode(t)
+		return
+	}
+	tier.Needs(t, os.Getenv("ROOK_DIR") == "", "an empty ROOK_DIR")
+
+	f := startRook(t, rookenv.UpWithSpareNode)
+	f.expectLVMOSDReplaced(f.addLVMNode())
+}
+
+// This is the same task, with encrypted OSDs that Rook itself creates.
 func TestReplaceEncryptedLVMOSDBesideRook(t *testing.T) {
 	tier.FullOnly(t)
 	if guest.Inside() {
@@ -52,6 +65,9 @@ func TestReplaceEncryptedLVMOSDBesideRook(t *testing.T) {
 	f := startRook(t, rookenv.UpWithSpareNode)
 	f.expectLVMOSDReplaced(f.addLVMNode())
 }
+
+// encryptsLVM reports whether the guest's OSDs are encrypted. The stand-ins for Rook cannot unlock a volume.
+func (f fixture) encryptsLVM() bool { return f.env.RookDir != "" }
 
 func (f fixture) expectLVMOSDReplaced(onNode func(string) string) {
 	finish := f.env.StartLoad(f.ctx)
@@ -67,7 +83,7 @@ func (f fixture) expectLVMOSDReplaced(onNode func(string) string) {
 
 	oldDisk := onNode(serial)
 	if osd := f.describe(id); db == "" || osd.Mode != "lvm" {
-		f.Fatalf("Rook created %+v with the DB volume %q", osd, db)
+		f.Fatalf("the OSD is %+v with the DB volume %q, want LVM with a DB volume", osd, db)
 	}
 
 	follow := f.openGuide(id)
@@ -80,12 +96,11 @@ func (f fixture) expectLVMOSDReplaced(onNode func(string) string) {
 	f.expectIdle(id)
 
 	f.reconcileRook()
-	f.restartFromLockedVolumes(id, onNode)
+	if f.encryptsLVM() {
+		f.restartFromLockedVolumes(id, onNode)
+	}
 	if nowDB, disk := onNode(dbVolume), onNode(serial); nowDB != db || disk != "data-new" {
 		f.Errorf("the OSD is on %s with the DB volume %s, want data-new and %s", disk, nowDB, db)
-	}
-	if open := onNode("dmsetup ls --target crypt | wc -l"); open != "4" {
-		f.Errorf("%s volumes are encrypted, want the data and DB of two OSDs", open)
 	}
 	f.expectUndisturbed(id, siblings, finish)
 }
@@ -102,9 +117,13 @@ func (f fixture) restartFromLockedVolumes(id int, onNode func(string) string) {
 	must.Succeed(f, f.env.WaitHealthy(f.ctx))
 	f.kubectl("label " + name + " " + rookapi.LabelDoNotReconcile + "-")
 	f.Log("the new OSD restarted")
+
+	if open := onNode("dmsetup ls --target crypt | wc -l"); open != "4" {
+		f.Errorf("%s volumes are encrypted, want the data and DB of two OSDs", open)
+	}
 }
 
-// addLVMNode waits until Rook has created the guest's OSDs. It returns a function that runs a script in the guest.
+// addLVMNode waits until the guest's OSDs run. It returns a function that runs a script in the guest.
 func (f fixture) addLVMNode() func(string) string {
 	rootfs, err := f.env.Box.Debian(f.ctx, guest.Suite, "essential",
 		"udev", "kmod", "mount", "iproute2", "nftables", "libseccomp2", "lvm2")
@@ -127,7 +146,16 @@ func (f fixture) addLVMNode() func(string) string {
 	}
 	onNode("pull data-new")
 	must.Succeed(f, f.env.UncordonSpareNode(f.ctx))
-	must.Succeed(f, f.env.Run(f.ctx, "patch", "cephcluster/test", "--type=json", "--patch", addLVMNode))
+
+	patch := fmt.Sprintf(addLVMNode, f.encryptsLVM())
+	must.Succeed(f, f.env.Run(f.ctx, "patch", "cephcluster/test", "--type=json", "--patch", patch))
+	if f.env.RookDir == "" {
+		onNode("vgcreate meta /dev/disk/by-id/virtio-meta; for n in 0 1; do lvcreate --size 2G --name db$n meta; done")
+		must.Succeed(f, f.env.AddLVMOSDs(f.ctx,
+			rookenv.LVMOSD{Disk: "/dev/disk/by-id/virtio-data-0", DB: "meta/db0"},
+			rookenv.LVMOSD{Disk: "/dev/disk/by-id/virtio-data-1", DB: "meta/db1"}))
+	}
+
 	f.env.ExtraOSDs = 2
 	last := "deployment/" + rookapi.DeploymentName(rookenv.OSDs+1)
 	f.kubectl("wait --for=create --timeout=30m " + last)

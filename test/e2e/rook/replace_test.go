@@ -194,7 +194,7 @@ func (f fixture) expectIdle(id int) {
 	want := rookapi.OSD{Exists: true, Replicas: 1, UUID: f.state(id).UUID, Mode: "raw", Rewritable: true}
 	if id >= rookenv.OSDs {
 		want.Mode = "lvm"
-		want.Encrypted = true
+		want.Encrypted = f.encryptsLVM()
 	}
 
 	if got := f.describe(id); got != want {

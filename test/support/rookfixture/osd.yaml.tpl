@@ -1,4 +1,4 @@
-# A raw OSD with the names, labels and disk references that Rook 1.18 to 1.20 use.
+# An unencrypted OSD with the names, labels and disk references that Rook 1.18 to 1.20 use.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -23,6 +23,9 @@ spec:
             - |
               ceph-bluestore-tool prime-osd-dir --no-mon-config --dev "$ROOK_BLOCK_PATH" --path /osd
               ln -sfn "$ROOK_BLOCK_PATH" /osd/block
+              {{- if .DBPath}}
+              ln -sfn {{.DBPath}} /osd/block.db
+              {{- end}}
               grep -x {{.UUID}} /osd/fsid
           env:
             - {name: ROOK_BLOCK_PATH, value: {{.BlockPath}}}

@@ -29,10 +29,12 @@ func CRD() *unstructured.Unstructured {
 	return object
 }
 
-// An OSD holds the values that differ between OSD Deployments. All are required.
+// An OSD holds the values that differ between OSD Deployments.
 type OSD struct {
 	ID                                            int
 	Namespace, Node, Image, UUID, BlockPath, Mode string
+	// DBPath is the volume on a metadata device. All other fields are required.
+	DBPath string
 }
 
 // Deployment returns the OSD's Deployment, owned by the CephCluster.

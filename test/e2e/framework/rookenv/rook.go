@@ -35,7 +35,7 @@ func HasOwnFlow() bool {
 // addRookFiles makes the Ceph image usable as Rook's image too, with the user IDs that Rook assumes.
 func (e *Env) addRookFiles(files map[string]string) {
 	files[rookBinary] = filepath.Join(e.RookDir, "rook")
-	for _, path := range []string{"/etc/passwd", "/etc/group", "/usr/local/sbin/dmsetup", "/etc/lvm/lvmlocal.conf"} {
+	for _, path := range []string{"/etc/passwd", "/etc/group", "/usr/local/sbin/dmsetup"} {
 		files[path] = filepath.Join(e.Box.Root, "test/e2e/framework/rookenv/image", filepath.Base(path))
 	}
 }

@@ -114,6 +114,7 @@ func (e *Env) start(ctx context.Context, steps ...step) (*Env, error) {
 func (e *Env) loadImage(ctx context.Context) error {
 	suite := realceph.Stable
 	files := realceph.Files(e.Box)
+	files["/etc/lvm/lvmlocal.conf"] = filepath.Join(e.Box.Root, "test/e2e/framework/rookenv/image/lvmlocal.conf")
 	if e.RookDir != "" {
 		suite = realceph.Testing
 		e.addRookFiles(files)
@@ -154,7 +155,7 @@ func (e *Env) startPod(ctx context.Context, name string, replace ...string) erro
 	if err := e.apply(ctx, name, replace...); err != nil {
 		return err
 	}
-	return e.Run(ctx, "wait", "--for=condition=Ready", "--timeout=5m", "pod/"+name)
+	return e.Run(ctx, "wait", "--for=condition=Ready", fmt.Sprint("--timeout=", 5*time.Minute+e.slack), "pod/"+name)
 }
 
 func (e *Env) startWithoutRook(ctx context.Context) error {
