@@ -465,6 +465,7 @@ func TestServingNodesRestartOneAtATime(t *testing.T) {
 		"first is not ready":    {edit: all(unready(0, 1), newSpec(1)), actions: "[]", commands: 0},
 		"first is ready":        {edit: all(unready(1), newSpec(1)), actions: "[{Stop b }]", commands: 0},
 		"one of them is down":   {edit: all(sidecars, silent(1)), actions: "[{Stop b }]", commands: 0},
+		"both are down":         {edit: all(sidecars, silent(0, 1)), actions: "[{Stop a } {Stop b }]", commands: 0},
 		"S3 is down":            {edit: all(sidecars, offline), actions: "[{Stop a } {Stop b }]", commands: 0},
 		"operator is cut off":   {edit: cutOff, actions: "[]", commands: 1},
 		"user stopped the last": {edit: all(cutOff, deleted(2)), actions: "[]", commands: 0},

@@ -69,6 +69,9 @@ func TestNewNodesAreCheckedBeforeAnyNodeStops(t *testing.T) {
 	}
 	silent := newNode(func(n *layout.Node) { n.View = fact.Fact[layout.View]{} })
 	alone := newNode(func(n *layout.Node) { n.View = fact.Known(layout.View{}) })
+	seesOnlyItself := newNode(func(n *layout.Node) {
+		n.View = fact.Known(layout.View{Status: adminapi.ClusterStatus{Nodes: []adminapi.NodeStatus{{ID: "b", Up: true}}}})
+	})
 	tooOld := reports(func(p *observe.Process) { p.Health.IsFrom20 = true })
 	older := newNodeReports(func(p *observe.Process) { p.Info.Version = adminapi.ParseVersion("2.4.1") })
 
@@ -80,6 +83,7 @@ func TestNewNodesAreCheckedBeforeAnyNodeStops(t *testing.T) {
 		"no ID":             {change: newNode(func(n *layout.Node) { n.ID = "" }), gate: "RolesAssigned"},
 		"no response":       {change: silent, gate: "RolesAssigned"},
 		"not connected":     {change: alone, gate: "RolesAssigned"},
+		"sees only itself":  {change: seesOnlyItself, gate: "RolesAssigned"},
 		"identity conflict": {change: newNode(func(n *layout.Node) { n.Blocked = "duplicate" }), gate: "RolesAssigned"},
 		"small PVC":         {change: newNode(func(n *layout.Node) { n.Undersized = "small" }), gate: "RolesAssigned"},
 		"not deferred":      {change: func(in *Input) { in.Layout.Deferred = nil }, gate: "RolesAssigned"},
@@ -191,6 +195,9 @@ func TestNewNodesNeedRoomForDataAndMetadata(t *testing.T) {
 			StatefulSet: in.Rendered["a"].StatefulSet, PVCs: []render.PVC{{Name: in.Nodes[0].PVCs[0].Name, Data: true}},
 		}
 	}
+	besideData := func(in *Input) {
+		in.Rendered["a"] = render.Node{StatefulSet: in.Rendered["a"].StatefulSet, PVCs: []render.PVC{{Name: "data"}}}
+	}
 
 	for name, c := range map[string]struct {
 		change change
@@ -205,7 +212,11 @@ func TestNewNodesNeedRoomForDataAndMetadata(t *testing.T) {
 		"whole disk would fit": {change: shared(50)},
 		"nothing is known":     {change: all(), want: "the size of the data is unknown"},
 		"measured database":    {change: all(shared(51), contents(1, 1), ownMetadataPVC), want: "its metadata volume"},
-		"one PVC for both":     {change: all(shared(51), contents(1, 1), ownMetadataPVC, withData)},
+		"a PVC for each": {
+			change: all(shared(51), contents(1, 1), ownMetadataPVC, besideData),
+			want:   "its metadata volume",
+		},
+		"one PVC for both": {change: all(shared(51), contents(1, 1), ownMetadataPVC, withData)},
 	} {
 		record := Decide(inputIn(v1beta2.FactorValidating, growing, newDisks, c.change)).Record
 
