@@ -264,7 +264,7 @@ func (c natsCluster) accounts(ctx context.Context) (string, error) {
 
 		if !namespaces[account.Namespace] {
 			namespaces[account.Namespace] = true
-			problem, err := c.checkWatched(ctx, "nats-auth-controller", account.Namespace)
+			problem, err := c.checkWatched(ctx, kube.AuthController, account.Namespace)
 			if problem != "" {
 				return problem, err
 			}

@@ -34,6 +34,12 @@ import (
 // OperatorLabels select the Deployments that the charts install.
 var OperatorLabels = client.MatchingLabels{"app.kubernetes.io/part-of": "holdfast"}
 
+// The Operator.Name of the controllers whose Deployments are not named after their field managers.
+const (
+	AuthController      = "nats-auth-controller"
+	JetStreamController = "nats-jetstream-controller"
+)
+
 // controllerContainer is the container of those Deployments that runs the controller. Admission may add others.
 const controllerContainer = "controller"
 

@@ -102,7 +102,7 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		*natsjetstream.NatsObjectStore:
 		pool := p.Session.NATSConnections(c)
 		defer pool.Close()
-		id := p.Session.OwnerID(ctx, jetstreamcontroller.Owner, object.GetNamespace())
+		id := p.Session.OwnerID(ctx, kube.JetStreamController, object.GetNamespace())
 		steps = jetstreamcontroller.Preview(ctx, c, pool, id, p.site(ctx), p.commit, object)
 	}
 

@@ -31,8 +31,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
-	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
-	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 )
 
 // pollInterval is how often the resources are read while the servers start.
@@ -112,8 +110,8 @@ func (r *Recovery) checkManifests(context.Context) error {
 var controllers = map[string]string{
 	v1beta2.GroupVersion.Group:          garagecontroller.Owner,
 	natscluster.GroupVersion.Group:      natscontroller.Owner,
-	authv1beta1.GroupVersion.Group:      authcontroller.Owner,
-	jetstreamv1beta1.GroupVersion.Group: jetstreamcontroller.Owner,
+	authv1beta1.GroupVersion.Group:      kube.AuthController,
+	jetstreamv1beta1.GroupVersion.Group: kube.JetStreamController,
 }
 
 // checkControllers refuses a manifest whose controller is not installed, because it would never get a status. It
