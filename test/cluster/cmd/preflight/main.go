@@ -41,12 +41,7 @@ func run(ctx context.Context, system string) error {
 		return err
 	}
 	tools := preflight.Tools()
-	if system == "garage" {
-		for _, version := range toolbox.GarageServers {
-			tools = append(tools, toolbox.GarageServer(version))
-		}
-	}
-	if (system == "" || system == "backup") && !box.Prebuilt() {
+	if slices.Contains([]string{"", "garage", "backup"}, system) && !box.Prebuilt() {
 		tools = append(tools, toolbox.GarageServer(toolbox.Newest(toolbox.GarageServers)))
 	}
 	return box.Check(ctx, tools...)

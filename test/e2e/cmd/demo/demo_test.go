@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -202,6 +201,7 @@ func TestGarageReport(t *testing.T) {
 	nodes := func(all ...garagev1beta1.GarageNode) map[string]garagev1beta1.GarageNode {
 		found := map[string]garagev1beta1.GarageNode{}
 		for i, n := range all {
+			n.Spec.KubernetesNodeName = fmt.Sprint("node-", i)
 			found[fmt.Sprintf("garage-storage-%d", i)] = n
 		}
 		return found
@@ -209,16 +209,14 @@ func TestGarageReport(t *testing.T) {
 
 	a := node("aa", "1", 256)
 	b := node("bb", "2", 128)
-	older := node("aa", "3", 256)
-	older.Status.Version = "v2.4.1"
 
 	good := ledger.Report{OK: true, Unit: "writes", Changes: []ledger.Change{{Acknowledged: minimumWrites}}}
 	few := ledger.Report{OK: true, Unit: "writes", Changes: []ledger.Change{{Acknowledged: minimumWrites - 1}}}
 	joins := func(before, after map[string]garagev1beta1.GarageNode) *garageChange {
-		return &garageChange{name: "c", version: "2.5.0", added: 1, before: before, after: after}
+		return &garageChange{name: "c", joins: "node-1", before: before, after: after}
 	}
 	rolls := func(after garagev1beta1.GarageNode) *garageChange {
-		return &garageChange{name: "c", version: "2.5.0", restarted: true, before: nodes(a), after: nodes(after)}
+		return &garageChange{name: "c", restarted: true, before: nodes(a), after: nodes(after)}
 	}
 
 	cases := map[string]struct {
@@ -245,12 +243,22 @@ func TestGarageReport(t *testing.T) {
 		"no node added": {report: good, seen: joins(nodes(a), nodes(a)), want: "c: 1 nodes became 1"},
 		"one is gone": {
 			report: good,
-			seen:   &garageChange{name: "c", version: "2.5.0", before: nodes(a, b), after: nodes(a)},
+			seen:   &garageChange{name: "c", before: nodes(a, b), after: nodes(a)},
 			want:   "c: 2 nodes became 1",
 		},
-		"renewed":          {report: good, seen: rolls(node("aa", "3", 256)), want: ""},
-		"not restarted":    {report: good, seen: rolls(a), want: "c: garage-storage-0 was not restarted"},
-		"an older version": {report: good, seen: rolls(older), want: "c: garage-storage-0 runs 2.4.1, want 2.5.0"},
+		"renewed":       {report: good, seen: rolls(node("aa", "3", 256)), want: ""},
+		"not restarted": {report: good, seen: rolls(a), want: "c: garage-storage-0 was not restarted"},
+		"another Node joined": {
+			report: good,
+			seen:   &garageChange{name: "c", joins: "node-3", before: nodes(a), after: nodes(a, b)},
+			want:   "c: node-3 has no member",
+		},
+		"drained": {report: good, seen: &garageChange{name: "c", leaves: "node-1", before: nodes(a, b), after: nodes(a)}},
+		"another Node was drained": {
+			report: good,
+			seen:   &garageChange{name: "c", leaves: "node-0", before: nodes(a, b), after: nodes(a)},
+			want:   "c: node-0 still has a member",
+		},
 		"lost": {
 			report: ledger.Report{Reasons: []string{"1 lost"}, Changes: good.Changes},
 			seen:   joins(nodes(a), nodes(a, b)),
@@ -286,9 +294,9 @@ func TestGarageView(t *testing.T) {
 		{Type: garagev1beta1.ConditionReady, Reason: garagev1beta1.ReasonNodeReady},
 	}
 
-	got := frameGarage(cluster, map[string]garagev1beta1.GarageNode{"b": {}, "a": node})
+	got := frameGarage(cluster, map[string]garagev1beta1.GarageNode{"b": {}, "a": node}, time.Now())
 	if want := []row{
-		{"a", "NodeReady", "2.5.0", "0123456789", "256"}, {"b", "starting", "", "", "-"},
+		{"a", "NodeReady", "2.5.0", "0123456789", "256"}, {"b", "starting", "-", "", "-"},
 	}; !slices.Equal(got.rows, want) {
 		t.Errorf("%v, want %v", got.rows, want)
 	}
@@ -314,59 +322,9 @@ func TestGarageView(t *testing.T) {
 	} {
 		cluster.Generation = c.generation
 		cluster.Status.Conditions = c.reported
-		if got := frameGarage(cluster, nil).message; got != c.want {
+		if got := frameGarage(cluster, nil, time.Now()).message; got != c.want {
 			t.Errorf("generation %d, %v: %s, want %s", c.generation, c.reported, got, c.want)
 		}
-	}
-}
-
-// The demo cancels a drain instead of waiting for one of Garage's ten-minute timers.
-func TestDrainWaitsOnTimer(t *testing.T) {
-	for name, c := range map[string]struct {
-		steps []string // polled every 20 seconds
-		want  int      // index of the first match, or -1
-	}{
-		"late table rows": {
-			steps: []string{
-				"RemovingRole", "MovingMetadata", "MovingMetadata", "MovingMetadata", "MovingMetadata",
-				"MovingMetadata", "MovingMetadata",
-			},
-			want: 5,
-		},
-		"block deletion delay": {
-			steps: []string{"RemovingRole", "MovingMetadata", "MovingMetadata", "CopyingBlocks", "WaitingForBlockGC"},
-			want:  4,
-		},
-		"layout changed again": {
-			steps: []string{
-				"MovingMetadata", "MovingMetadata", "MovingMetadata", "SettlingLayout", "MovingMetadata", "MovingMetadata",
-			},
-			want: -1,
-		},
-		"drain of another node": {steps: []string{"", "", "", "", ""}, want: -1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				is := drainWaitsOnTimer("a")
-				got := -1
-				for i, step := range c.steps {
-					cluster := &v1beta2.GarageCluster{
-						Status: v1beta2.GarageClusterStatus{StorageDrain: v1beta2.StorageDrain{GarageNodeName: "a", Step: step}},
-					}
-					if step == "" {
-						cluster.Status.StorageDrain = v1beta2.StorageDrain{GarageNodeName: "b", Step: "WaitingForBlockGC"}
-					}
-					if done, _ := is(cluster); done && got < 0 {
-						got = i
-					}
-					<-time.After(20 * time.Second)
-				}
-
-				if got != c.want {
-					t.Errorf("matched at poll %d, want %d", got, c.want)
-				}
-			})
-		})
 	}
 }
 

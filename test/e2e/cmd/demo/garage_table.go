@@ -9,7 +9,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"text/tabwriter"
 
 	"k8s.io/utils/ptr"
@@ -25,40 +24,57 @@ func reportGarage(out io.Writer, report ledger.Report, changes []*garageChange) 
 	fmt.Fprint(table, "\nCHANGE\tNODE\tID\tVERSION\tPOD BEFORE\tPOD AFTER\tPARTITIONS BEFORE\tPARTITIONS AFTER\n")
 	var problems []string
 	for _, a := range changes {
-		problems = append(problems, a.rows(table)...)
+		a.rows(table)
+		problems = append(problems, a.check()...)
 	}
 	fmt.Fprintln(table)
 	if err := errors.Join(table.Flush(), ledger.WriteTable(out, report)); err != nil {
 		return err
 	}
-	if problems = append(problems, checkReport(report, len(changes), minimumWrites)...); len(problems) > 0 {
-		return errors.New(strings.Join(problems, "; "))
-	}
-	return nil
+	return asError(append(problems, checkReport(report, len(changes), minimumWrites)...))
 }
 
-// rows prints one line per node and returns the failed checks.
-func (a *garageChange) rows(table io.Writer) (problems []string) {
+// rows prints one line per node.
+func (a *garageChange) rows(table io.Writer) {
 	for _, name := range slices.Sorted(maps.Keys(a.after)) {
-		before, there := a.before[name]
+		before := a.before[name]
 		after := a.after[name]
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", a.name, name, brief(after.Status.NodeID), version(after),
 			pod(before), pod(after), partitions(before), partitions(after))
-		if there {
+	}
+}
+
+// check returns the failed checks.
+func (a *garageChange) check() (problems []string) {
+	for _, name := range slices.Sorted(maps.Keys(a.after)) {
+		after := a.after[name]
+		if before, there := a.before[name]; there {
 			problems = append(problems, a.changed(name, before.Status, after.Status)...)
 		}
 		if ptr.Deref(after.Status.Partitions, 0) == 0 {
 			problems = append(problems, fmt.Sprintf("%s: %s stores no partitions", a.name, name))
 		}
-		if a.version != "" && version(after) != a.version {
-			problems = append(problems, fmt.Sprintf("%s: %s runs %s, want %s", a.name, name, version(after), a.version))
-		}
 	}
 
-	if len(a.after) != len(a.before)+a.added {
+	if a.joins != "" && !hasMemberOn(a.after, a.joins) {
+		problems = append(problems, fmt.Sprintf("%s: %s has no member", a.name, a.joins))
+	}
+	if a.leaves != "" && hasMemberOn(a.after, a.leaves) {
+		problems = append(problems, fmt.Sprintf("%s: %s still has a member", a.name, a.leaves))
+	}
+	if len(a.after) != a.wantedNodes() {
 		problems = append(problems, fmt.Sprintf("%s: %d nodes became %d", a.name, len(a.before), len(a.after)))
 	}
 	return problems
+}
+
+func hasMemberOn(members garageNodes, kubernetesNode string) bool {
+	for _, member := range members {
+		if member.Spec.KubernetesNodeName == kubernetesNode {
+			return true
+		}
+	}
+	return false
 }
 
 // changed returns the unexpected differences in a node's status.
@@ -88,11 +104,11 @@ func partitions(node v1beta1.GarageNode) string {
 	return fmt.Sprint(*node.Status.Partitions)
 }
 
-// version returns the node's version number, or "" if it reports none.
+// version returns the node's version number, or "-" if it reports none, as the prebuilt Garage does.
 func version(node v1beta1.GarageNode) string {
 	found, known := adminapi.ParseVersion(node.Status.Version).Get()
 	if !known {
-		return ""
+		return "-"
 	}
 	return found.String()
 }

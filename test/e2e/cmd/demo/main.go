@@ -3,9 +3,10 @@
 // Command demo runs the operators on a local Kubernetes cluster, changes NATS and Garage under load, and
 // verifies every acknowledged write. It removes the cluster afterwards.
 //
-// By default each system gets one rolling restart, and a power cut of all its nodes. -system selects a longer tour:
+// By default a Node joins a Garage pool whose Pods have a sidecar, and a NATS server leaves its cluster. Each change is
+// followed by a power cut of all server nodes. -system selects a longer tour:
 //   - nats: a memory change, then an upgrade during which a Kubernetes node loses power.
-//   - garage: an upgrade, a fourth node, and a drain that is canceled. Garage is compiled from source.
+//   - garage: a Node joins the pool, and another Node is drained.
 //   - rook: the replacement of a failed OSD disk in a real Ceph cluster, on one Kubernetes node.
 //   - backup: a backup of NATS and Garage under load, their deletion, and a restore, on one Kubernetes node.
 //
@@ -72,7 +73,7 @@ func main() {
 var tours = map[string]func(context.Context, *summary) error{
 	"":            shortDemo,
 	images.NATS:   part{title: "NATS", namespace: natsNamespace, system: natsSystem, run: tourNATS}.tour,
-	images.Garage: part{title: "Garage", namespace: garageNamespace, system: framework.Garage(), run: tourGarage}.tour,
+	images.Garage: part{title: "Garage", namespace: garageNamespace, system: garageSystem, run: tourGarage}.tour,
 	images.Rook:   tourRook,
 	images.Backup: tourBackup,
 }
@@ -113,11 +114,11 @@ type part struct {
 	run              func(context.Context, *framework.Env) error
 }
 
-// shortDemo restarts Garage and then NATS. It builds the images in the background, in the order of their use. Garage
-// comes first because it has less to compile, and its restart leaves the CPUs free for the rest.
+// shortDemo changes Garage and then NATS. It builds the images in the background, in the order of their use. Garage
+// comes first because it has less to compile, and its waits leave the CPUs free for the rest.
 func shortDemo(ctx context.Context, s *summary) error {
-	nats := part{title: "NATS", namespace: natsNamespace, system: natsSystem, run: s.restartNATS}
-	garage := part{title: "Garage", namespace: garageNamespace, system: framework.GarageQuick(), run: s.restartGarage}
+	nats := part{title: "NATS", namespace: natsNamespace, system: natsSystem, run: s.shrinkNATS}
+	garage := part{title: "Garage", namespace: garageNamespace, system: garageSystem, run: s.growGarage}
 	box, err := toolbox.New(".", os.Stderr)
 	if err != nil {
 		return err
@@ -129,7 +130,7 @@ func shortDemo(ctx context.Context, s *summary) error {
 	defer building.Wait()
 	defer cancel()
 	building.Go(func() {
-		refs := slices.Concat(garage.system.Images(box), []string{images.Ledger}, nats.system.Images(box))
+		refs := slices.Concat(garage.system.Images(box), []string{images.Testbox, images.Ledger}, nats.system.Images(box))
 		_, _ = framework.BuildImages(ctx, box, refs...) // the step that needs a failed image reports the error
 	})
 
@@ -139,7 +140,7 @@ func shortDemo(ctx context.Context, s *summary) error {
 	}
 
 	for _, p := range []part{garage, nats} {
-		err := s.measure("running "+p.title+" through a restart and a power cut", func() error {
+		err := s.measure("changing "+p.title+" under load, and cutting its power", func() error {
 			logf("building the images and installing the operator")
 			if err := p.prepare(ctx, env); err != nil {
 				return err

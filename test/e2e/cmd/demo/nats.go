@@ -26,6 +26,9 @@ const (
 	oldVersion    = "2.15.2"
 	newVersion    = "2.15.4" // the sample's
 
+	// sampleReplicas is the size of both quickstart samples.
+	sampleReplicas = 3
+
 	// minimum is the number of acknowledged messages needed for a meaningful result.
 	minimum = 1000
 )
@@ -38,7 +41,7 @@ func tourNATS(ctx context.Context, e *framework.Env) error {
 	if err := e.LoadImages(ctx, images.NATSServer(oldVersion)); err != nil {
 		return err
 	}
-	load, err := createNATS(ctx, e, oldVersion)
+	load, err := createNATS(ctx, e, oldVersion, sampleReplicas)
 	if err != nil {
 		return err
 	}
@@ -55,23 +58,31 @@ func tourNATS(ctx context.Context, e *framework.Env) error {
 		name: "nats-server to " + reported, patch: fmt.Sprintf(`{"spec":{"version":%q}}`, newVersion),
 		version: reported, lost: &outage{candidates: candidates},
 	}}
-	report, err := changeNATS(ctx, e, load, changes)
+	for _, change := range changes {
+		logf("changing %s", change.name)
+		if err := change.apply(ctx, e, natsNamespace, load); err != nil {
+			return err
+		}
+	}
+
+	report, err := cutPowerAndVerifyNATS(ctx, e, load)
 	if err != nil {
 		return err
 	}
 	return reportNATS(os.Stdout, report, changes)
 }
 
-// createNATS applies the quickstart sample with the given version and starts the load generator.
-func createNATS(ctx context.Context, e *framework.Env, version string) (*ledger.Client, error) {
+// createNATS applies the quickstart sample with the given version and size, and starts the load generator.
+func createNATS(ctx context.Context, e *framework.Env, version string, replicas int) (*ledger.Client, error) {
 	reported, err := e.Box.NATSVersion(ctx, version)
 	if err != nil {
 		return nil, err
 	}
 
-	logf("applying %s with nats-server %s and no exporter", natsSample, reported)
+	logf("applying %s with %d servers, nats-server %s and no exporter", natsSample, replicas, reported)
 	err = e.Apply(ctx, natsNamespace, os.DirFS(e.Box.Root), natsSample,
-		"version: "+newVersion, "version: "+version+"\n  exporter: {enabled: false}")
+		"version: "+newVersion, "version: "+version+"\n  exporter: {enabled: false}",
+		fmt.Sprint("replicas: ", sampleReplicas), fmt.Sprint("replicas: ", replicas))
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +99,7 @@ func createNATS(ctx context.Context, e *framework.Env, version string) (*ledger.
 		return nil, err
 	}
 	return startClients(ctx, e, func() (*ledger.Client, error) {
-		return e.StartLedger(ctx, natsNamespace, cluster.Status.Endpoints.Client)
+		return e.StartLedger(ctx, natsNamespace, cluster.Status.Endpoints.Client, fmt.Sprint("--minimum=", minimum))
 	})
 }
 
@@ -116,16 +127,8 @@ func memoryChange(version string) *natsChange {
 	return &natsChange{name: "memory limit to " + newMemory, patch: patch, version: version}
 }
 
-// changeNATS applies the changes in order, cuts the power, stops the load generator and returns its report.
-func changeNATS(
-	ctx context.Context, e *framework.Env, load *ledger.Client, changes []*natsChange,
-) (ledger.Report, error) {
-	for _, change := range changes {
-		logf("changing %s", change.name)
-		if err := change.apply(ctx, e, natsNamespace, load); err != nil {
-			return ledger.Report{}, err
-		}
-	}
+// cutPowerAndVerifyNATS cuts the power, stops the load generator and returns its report.
+func cutPowerAndVerifyNATS(ctx context.Context, e *framework.Env, load *ledger.Client) (ledger.Report, error) {
 	if err := cutPower(ctx, e, framework.NATS(), natsNamespace, load); err != nil {
 		return ledger.Report{}, err
 	}
@@ -142,9 +145,7 @@ func (a *natsChange) apply(ctx context.Context, e *framework.Env, namespace stri
 	if err := load.Mark(ctx, a.name); err != nil {
 		return err
 	}
-	cluster := &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
-	if err := e.Client.Patch(ctx, cluster, client.RawPatch(types.MergePatchType, []byte(a.patch)),
-		client.FieldOwner(framework.FieldOwner)); err != nil {
+	if err := editNATS(ctx, e, namespace, a.patch); err != nil {
 		return err
 	}
 	a.restarts, err = watch(ctx, e, namespace, 8*time.Minute, a.lost)
@@ -156,6 +157,12 @@ func (a *natsChange) apply(ctx context.Context, e *framework.Env, namespace stri
 	}
 	a.after, err = running(ctx, e, namespace)
 	return err
+}
+
+func editNATS(ctx context.Context, e *framework.Env, namespace, patch string) error {
+	cluster := &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	return e.Client.Patch(ctx, cluster, client.RawPatch(types.MergePatchType, []byte(patch)),
+		client.FieldOwner(framework.FieldOwner))
 }
 
 // running returns the Pod and version of each server. It does not query the servers, because their NetworkPolicy

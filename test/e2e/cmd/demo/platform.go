@@ -27,13 +27,15 @@ import (
 	"github.com/holdfast-dev/holdfast/tools/toolbox/progress"
 )
 
+const garageSample = "config/samples/garage-quickstart.yaml"
+
 // requestTimeout bounds each step that must also run after an interrupt.
 const requestTimeout = time.Minute
 
 // verificationTimeout allows each of three Garage nodes to wait eleven minutes for its resync queue.
 const verificationTimeout = 35 * time.Minute
 
-// A platformCheck runs the rolling restarts of the demo, and a verification, on a cluster where Holdfast is installed.
+// A platformCheck runs a rolling restart under load, and a verification, on a cluster where Holdfast is installed.
 // It writes only to a namespace that it creates.
 type platformCheck struct {
 	kubeconfig, ledgerImage, storageClass, setup string
@@ -165,7 +167,7 @@ func (c *platformCheck) checkGarage(ctx context.Context, env *framework.Env) err
 	if err != nil {
 		return err
 	}
-	cluster, err := watchGarage(ctx, e, c.namespace, 4*time.Minute, "ready", garageenv.Ready)
+	cluster, err := watchGarage(ctx, e, c.namespace, 4*time.Minute, readyWith(sampleReplicas))
 	if err != nil {
 		return err
 	}
@@ -176,9 +178,13 @@ func (c *platformCheck) checkGarage(ctx context.Context, env *framework.Env) err
 		return err
 	}
 
-	change := compressionChange()
+	change := &garageChange{name: "compression level to 3", restarted: true}
 	logf("changing %s", change.name)
-	if err := change.apply(ctx, e, c.namespace, load); err != nil {
+	err = change.apply(ctx, e, c.namespace, load, func() error {
+		patch := client.RawPatch(client.Merge.Type(), []byte(`{"spec":{"blocks":{"compressionLevel":"3"}}}`))
+		return e.Client.Patch(ctx, cluster, patch, client.FieldOwner(framework.FieldOwner))
+	})
+	if err != nil {
 		return err
 	}
 	report, err := load.Finish(ctx)

@@ -13,9 +13,9 @@ import (
 )
 
 // The clients have a node of their own, because they keep their records in memory. It is cordoned unless they start.
-const clientNode = "node-3"
+const clientNode = "node-4"
 
-var serverNodes = []string{"node-0", "node-1", "node-2"}
+var serverNodes = []string{"node-0", "node-1", "node-2", "node-3"}
 
 // startClients runs start while new Pods can only be scheduled on clientNode.
 func startClients(
@@ -34,7 +34,7 @@ func startClients(
 
 // cutPower cuts the power of all servers and operators under load, and waits until writes are acknowledged again.
 func cutPower(ctx context.Context, e *framework.Env, system framework.System, in string, load *ledger.Client) error {
-	logf("cutting the power of all three nodes, which discards what was not flushed to disk")
+	logf("cutting the power of all four server nodes, which discards what was not flushed to disk")
 	if err := e.CutAndRestore(ctx, system, in, serverNodes...); err != nil {
 		return err
 	}

@@ -3,15 +3,11 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"text/tabwriter"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/test/cluster/images"
-	"github.com/holdfast-dev/holdfast/test/e2e/framework"
-	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
@@ -27,8 +23,8 @@ type stage struct {
 }
 
 type result struct {
-	system string
-	report ledger.Report
+	system, wentThrough string
+	report              ledger.Report
 }
 
 // measure announces a stage, runs it and records its duration.
@@ -38,37 +34,6 @@ func (s *summary) measure(name string, run func() error) error {
 	err := run()
 	s.stages = append(s.stages, stage{name, time.Since(started)})
 	return err
-}
-
-// restartNATS is the NATS part of the default demo. It makes the same checks as the tour.
-func (s *summary) restartNATS(ctx context.Context, e *framework.Env) error {
-	load, err := createNATS(ctx, e, newVersion)
-	if err != nil {
-		return err
-	}
-	reported, err := e.Box.NATSVersion(ctx, newVersion)
-	if err != nil {
-		return err
-	}
-
-	changes := []*natsChange{memoryChange(reported)}
-	report, err := changeNATS(ctx, e, load, changes)
-	if err != nil {
-		return err
-	}
-	s.results = append(s.results, result{"NATS", report})
-	return reportNATS(io.Discard, report, changes)
-}
-
-// restartGarage is the Garage part of the default demo. It makes the same checks as the tour.
-func (s *summary) restartGarage(ctx context.Context, e *framework.Env) error {
-	changes := []*garageChange{compressionChange()}
-	report, err := runGarage(ctx, garageenv.Env{Env: e}, images.QuickGarage(e.Box), changes)
-	if err != nil {
-		return err
-	}
-	s.results = append(s.results, result{"Garage", report})
-	return reportGarage(io.Discard, report, changes)
 }
 
 func (s *summary) write(out io.Writer) error {
@@ -84,8 +49,7 @@ func (s *summary) write(out io.Writer) error {
 		fmt.Fprint(table, "\nSYSTEM\tWENT THROUGH\tACKNOWLEDGED WRITES\tLOST\n")
 	}
 	for _, r := range s.results {
-		fmt.Fprintf(table, "%s\ta rolling restart and a power cut\t%d\t%d\n",
-			r.system, r.report.Acknowledged, r.report.Faults[ledger.Lost])
+		fmt.Fprintf(table, "%s\t%s\t%d\t%d\n", r.system, r.wentThrough, r.report.Acknowledged, r.report.Faults[ledger.Lost])
 	}
 	return table.Flush()
 }

@@ -35,10 +35,15 @@ func reportNATS(out io.Writer, report ledger.Report, changes []*natsChange) erro
 	if err := ledger.WriteTable(out, report); err != nil {
 		return err
 	}
-	if problems = append(problems, checkReport(report, len(changes), minimum)...); len(problems) > 0 {
-		return errors.New(strings.Join(problems, "; "))
+	return asError(append(problems, checkReport(report, len(changes), minimum)...))
+}
+
+// asError returns the failed checks as one error, or nil if there are none.
+func asError(problems []string) error {
+	if len(problems) == 0 {
+		return nil
 	}
-	return nil
+	return errors.New(strings.Join(problems, "; "))
 }
 
 // checkReport returns the ledger's findings, and checks the number of changes and of writes during each.

@@ -19,8 +19,8 @@ type view struct {
 	rows []row
 	// message is the reason and message of the most relevant condition.
 	message string
-	// outage describes an injected node failure, if any.
-	outage string
+	// note describes an injected node failure or the time that a drain must still wait, if any.
+	note string
 }
 
 type row [5]string
@@ -44,7 +44,10 @@ func frame(cluster *v1beta1.NatsCluster, restarts steps, now time.Time) view {
 func stateOf(cluster *v1beta1.NatsCluster, server v1beta1.ServerStatus) string {
 	rollout := cluster.Status.Rollout
 	isReady := server.Ready != nil && *server.Ready
+	phase := removalPhase(cluster, server.Name)
 	switch {
+	case phase != "":
+		return strings.ToLower(string(phase))
 	case rollout != nil && rollout.Current == server.Name && isReady:
 		return "catching up"
 	case rollout != nil && rollout.Current == server.Name:
@@ -61,12 +64,17 @@ func stateOf(cluster *v1beta1.NatsCluster, server v1beta1.ServerStatus) string {
 
 // String renders the view with a constant height, so that the display does not jump.
 func (p view) String() string {
+	nameWidth := 18
+	for _, r := range p.rows {
+		nameWidth = max(nameWidth, len(r[0]))
+	}
+
 	var text strings.Builder
 	text.WriteString("\n")
 	for _, r := range append([]row{p.head}, p.rows...) {
-		fmt.Fprintf(&text, "  %-18s %-22s %-9s %-12s %s\n", r[0], r[1], r[2], r[3], r[4])
+		fmt.Fprintf(&text, "  %-*s %-18s %-9s %-12s %s\n", nameWidth, r[0], r[1], r[2], r[3], r[4])
 	}
-	fmt.Fprintf(&text, "\n  %s\n  %s\n", p.message, p.outage)
+	fmt.Fprintf(&text, "\n  %s\n  %s\n", p.message, p.note)
 	return text.String()
 }
 

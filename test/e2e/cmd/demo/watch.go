@@ -51,7 +51,7 @@ func watch(ctx context.Context, e *framework.Env, namespace string, within time.
 			view := frame(cluster, restarts, time.Now())
 			if lost != nil {
 				broken = lost.observe(ctx, e, cluster)
-				view.outage = lost.String()
+				view.note = lost.String()
 			}
 			show(view)
 			done, state := framework.UpToDate(cluster)
@@ -70,14 +70,14 @@ func newDisplay() (show func(view), finish func()) {
 	return printLines(), func() {}
 }
 
-// printLines prints a view's headline whenever it changes.
+// printLines prints a view's headline and its note whenever they change.
 func printLines() func(view) {
 	last := ""
-	outage := ""
+	note := ""
 	return func(p view) {
-		if p.outage != outage {
-			logf("%s", p.outage)
-			outage = p.outage
+		if p.note != note && p.note != "" {
+			logf("%s", p.note)
+			note = p.note
 		}
 		if headline := p.headline(); headline != last {
 			logf("%s", headline)
