@@ -37,7 +37,7 @@ test_flags = $(started) -garage '$(GARAGE)' -run '$(value RUN)' -system '$(SYSTE
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' Makefile
 
-demo: ## Restart NATS and Garage under load and, as root, cut their power; SYSTEM=nats|garage|rook|backup runs a longer tour (root)
+demo: ## Under load, add a Garage Node, remove a NATS server and cut the power; without root, only restart both; SYSTEM=nats|garage|rook|backup runs a longer tour (root)
 	@tools/dev/compile.sh 6
 	@$(dev) demo $(started) -system '$(SYSTEM)'
 
