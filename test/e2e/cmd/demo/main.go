@@ -145,7 +145,7 @@ func shortDemo(ctx context.Context, s *summary) error {
 			if err := p.prepare(ctx, env); err != nil {
 				return err
 			}
-			return p.run(ctx, env)
+			return p.runOrExplain(ctx, env)
 		})
 		if err != nil {
 			return err
@@ -164,7 +164,16 @@ func (p part) tour(ctx context.Context, s *summary) error {
 	if err != nil {
 		return err
 	}
-	return s.measure("changing "+p.title+" under load", func() error { return p.run(ctx, env) })
+	return s.measure("changing "+p.title+" under load", func() error { return p.runOrExplain(ctx, env) })
+}
+
+// runOrExplain runs the part. After a failure, it prints the evidence that is about to be removed with the cluster.
+func (p part) runOrExplain(ctx context.Context, env *framework.Env) error {
+	err := p.run(ctx, env)
+	if err != nil && ctx.Err() == nil {
+		printDiagnostics(ctx, env, p.namespace)
+	}
+	return err
 }
 
 func (s *summary) startCluster(ctx context.Context, systems ...framework.System) (*framework.Env, error) {

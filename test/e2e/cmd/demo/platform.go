@@ -105,7 +105,7 @@ func (c *platformCheck) runPart(ctx context.Context, e *framework.Env, p part) e
 	if ctx.Err() != nil {
 		err = errors.New("interrupted")
 	} else if err != nil {
-		c.printDiagnostics(ctx, e)
+		printDiagnostics(ctx, e, c.namespace)
 	}
 
 	reporter.Step("removing namespace " + c.namespace)
@@ -226,15 +226,15 @@ func verify(ctx context.Context, e *framework.Env, cluster client.Object, status
 }
 
 // printDiagnostics prints the evidence that is about to be deleted with the namespace.
-func (c *platformCheck) printDiagnostics(ctx context.Context, e *framework.Env) {
+func printDiagnostics(ctx context.Context, e *framework.Env, namespace string) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for _, args := range [][]string{
 		{"get", "pods,pvc", "--output=wide"},
 		{"get", "events", "--field-selector=type=Warning"},
-		{"logs", "--selector=app.kubernetes.io/name", "--all-containers", "--prefix", "--ignore-errors"},
+		{"logs", "--selector=app.kubernetes.io/name", "--all-containers", "--prefix", "--ignore-errors", "--tail=40"},
 	} {
-		out, err := e.Kubectl(ctx, append(args, "--namespace", c.namespace)...)
+		out, err := e.Kubectl(ctx, append(args, "--namespace", namespace)...)
 		if err != nil {
 			out = err.Error()
 		}

@@ -155,7 +155,11 @@ func (p *pool) label(ctx context.Context, label string, nodes ...string) error {
 // join labels another Node, and shows its member.
 func (p *pool) join(ctx context.Context) error {
 	change := &garageChange{name: joiningNode + " joins", joins: joiningNode}
-	return p.change(ctx, change, poolLabel+"="+poolName, joiningNode)
+	if err := p.change(ctx, change, poolLabel+"="+poolName, joiningNode); err != nil {
+		return err
+	}
+	logf("%s stores new objects now; Garage starts to copy the existing blocks to it after ten minutes", joiningNode)
+	return nil
 }
 
 // drain removes the label of a Node, and shows that no block is left on it.

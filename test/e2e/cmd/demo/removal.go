@@ -127,7 +127,7 @@ func (r *removal) report(out io.Writer) error {
 
 	problems := r.checkServers()
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "\nSTREAM\tSERVERS BEFORE\tSERVERS WHEN %s LEFT\n", leavingServer)
+	fmt.Fprintf(table, "\nSTREAM\tREPLICAS BEFORE\tOTHER REPLICAS WHEN %s LEFT\n", leavingServer)
 	for _, stream := range streams {
 		fmt.Fprintf(table, "%s\t%s\t%s\n", stream, r.stored.serversOf(stream), r.moved.serversOf(stream))
 		for _, server := range stayingServers {
