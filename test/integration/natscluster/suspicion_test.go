@@ -203,6 +203,51 @@ func TestExpiredMessagesOnASpareAreExplained(t *testing.T) {
 	l.expectNoReport()
 }
 
+// The killed server recovers the stream without the former limit, so the two other replicas seem to have a hole.
+func TestMessagesThatACrashRevivesAreNoDamageOfTheOtherReplicas(t *testing.T) {
+	const overwrites = 100
+	l := startDisksUnder(t, 1, "", scrubbing)
+	js, end := connect(t, l.clientURL("demo-0"))
+	defer end()
+
+	t.Log("The limit is lifted before any controller has observed it.")
+	l.stopControllers()
+	config := jetstream.StreamConfig{Name: "latest", Subjects: []string{"latest.*"}, Replicas: 3, MaxMsgsPerSubject: 1}
+	l.ok(realnats.CreateStream(t.Context(), js, config))
+	l.Must(realnats.Publish(t.Context(), js, "latest.a", 1, 1))
+	l.Must(realnats.Publish(t.Context(), js, "latest.b", 0, overwrites))
+	config.MaxMsgsPerSubject = -1
+	l.ok(js.UpdateStream(t.Context(), config))
+	l.Must(realnats.Publish(t.Context(), js, "latest.c", 1, 10))
+
+	from := l.mark()
+	l.kubelet.Kill("demo-2-0")
+	l.Eventually(func() bool { return l.happened(from, kubelet.Ready, "demo-2") }).Should(gomega.BeTrue())
+	l.untilMeshed(trio...)
+	l.stopControllers = l.startController(scrubbing)
+
+	isRevived := func(d v1beta1.ToleratedDifference) bool { return d.Messages >= overwrites }
+	judged := l.until("demo", "aware of the difference", func(c *v1beta1.NatsCluster) bool {
+		return slices.ContainsFunc(c.Status.ToleratedDifferences, isRevived) || len(replicas.Entries(c.Status)) > 0
+	})
+	l.Expect(replicas.Entries(judged.Status)).To(gomega.BeEmpty())
+	l.Expect(l.untilVerified("1").Verification.Result).To(gomega.Equal(common.Verified))
+	l.Eventually(l.allowedEvictions).Should(gomega.Equal(1))
+}
+
+func TestBlockThatTwoReplicasHaveLostIsDamage(t *testing.T) {
+	l := startDisksUnder(t, 900, "", scrubbing)
+	l.stopControllers()
+	for _, server := range trio[1:] {
+		l.dropBlock(server, "orders", 2)
+	}
+	l.stopControllers = l.startController(scrubbing)
+
+	l.Eventually(func() any { return l.cluster("demo").Status.DamagedStreams }).
+		Should(gomega.HaveExactElements(gomega.HaveField("Damaged", gomega.ConsistOf(trio[1:]))))
+	l.Eventually(l.allowedEvictions).Should(gomega.BeZero())
+}
+
 // dropBlock restarts the server without a block of a stream. Without the index, it then counts only what remains.
 func (l *disks) dropBlock(server, stream string, block int) {
 	from := l.mark()

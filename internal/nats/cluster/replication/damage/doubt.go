@@ -48,6 +48,9 @@ func (h *history) postpones(snap observe.Snapshot, g replicas.Group, now time.Ti
 	hasSidecar := func(server string) bool { return snap.Known().Get(server).HasScrub() }
 	canCompare := lists.All(holders(g), hasSidecar) && len(status.SuspectedStreams) < v1beta1.MaxDamagedStreams
 
+	// Most replicas seem to have a hole if another has missed a brief limit, or has undone its deletions in a crash.
+	needsComparison := g.IsSuspicion() || 2*len(g.Damaged) > g.Size
+
 	switch {
 	case isExplained:
 		return true
@@ -57,7 +60,7 @@ func (h *history) postpones(snap observe.Snapshot, g replicas.Group, now time.Ti
 			return true
 		}
 		return false
-	case !g.IsSuspicion() || !canCompare:
+	case !needsComparison || !canCompare:
 		return false
 	}
 	return h.awaitsComparison(g, now)
@@ -104,6 +107,9 @@ func (t *Tracker) Resolve(id settled.Group, server string, result scrub.Surplus)
 		h.unsaved = h.unsaved.Join(toleranceFor(passed))
 		for _, r := range lists.Map(passed.Damaged, passed.On) { // a compaction removes the records that excuse it
 			h.causes.First = max(h.causes.First, r.First.Min)
+		}
+		if passed.HasHole() { // a former rule has left gaps, so they prove no damage after a compaction either
+			h.unsaved.Former.Until = max(h.unsaved.Former.Until, positionOf(passed).last)
 		}
 		h.doubt = nil
 	case d.missing > 0:

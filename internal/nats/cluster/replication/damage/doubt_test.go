@@ -66,6 +66,47 @@ func TestComparisonDecidesADifferenceWithoutAKnownCause(t *testing.T) {
 	}
 }
 
+func TestHoleInMostReplicasIsDamageUnlessTheirComparisonsPass(t *testing.T) {
+	lost := scrub.Surplus{Messages: 200}
+	for name, tc := range map[string]struct {
+		results map[string]scrub.Surplus
+		want    string
+	}{
+		"both pass":                {results: map[string]scrub.Surplus{"a": {}, "b": {}}, want: healthy},
+		"one has copied the other": {results: map[string]scrub.Surplus{"a": lost, "b": {}}, want: damaged},
+		"one cannot be compared":   {results: map[string]scrub.Surplus{"a": {Unknown: "no reply"}, "b": {}}, want: damaged},
+		"one never ends":           {results: map[string]scrub.Surplus{"b": {}}, want: damaged},
+	} {
+		g := gomega.NewWithT(t)
+		l := newTimeline()
+		l.hasSidecars = true
+		l.leaveGaps(200, 200, 0)
+		l.settle()
+		g.Expect(l.verdict()).To(gomega.Equal(healthy))
+		g.Expect(l.checkRemoval("c")).To(gomega.Equal(GateCompared))
+
+		for server, result := range tc.results {
+			l.tracker.Resolve(orders, server, result)
+		}
+		l.settle()
+		l.poll(maxDoubt)
+		l.settle()
+
+		g.Expect(l.verdict()).To(gomega.Equal(tc.want), name)
+		g.Expect(l.tolerance().Former.Until == l.last).To(gomega.Equal(tc.want == healthy), name)
+	}
+}
+
+func TestHoleInOneReplicaWaitsForNoComparison(t *testing.T) {
+	l := newTimeline()
+	l.hasSidecars = true
+	l.leaveGaps(0, 200, 0)
+
+	l.settle()
+
+	gomega.NewWithT(t).Expect(l.verdict()).To(gomega.Equal(damaged))
+}
+
 func TestLossThatTheCountsHideStaysUntilItIsAccepted(t *testing.T) {
 	g := gomega.NewWithT(t)
 	l := newTimeline()
