@@ -65,6 +65,10 @@ func (c *Cluster) evaluate(node string, group redundancy.Group) {
 		count += " (down or behind: " + msgfmt.Names(down) + ")"
 	}
 
+	if group.MayClearSoon && (group.Unknown != "" || remaining < group.Quorum) {
+		c.mayClearSoon = true
+	}
+
 	switch {
 	case len(group.Loss) > 0:
 		c.add(Unsafe, "Discards data that is only in the Pod", group.Loss.Phrases()...)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -46,6 +47,8 @@ type Cluster struct {
 	Findings  []Finding `json:"findings"`
 
 	groups []redundancy.Group
+	// mayClearSoon is true if a finding objects to a group for which MayClearSoon is set.
+	mayClearSoon bool
 }
 
 // A Finding is what would happen to the affected data.
@@ -55,8 +58,39 @@ type Finding struct {
 	Affected []string `json:"affected,omitempty"`
 }
 
-// Check queries every cluster that has a Pod on the Node, in all namespaces.
+const (
+	// patience is how long busy servers may take for an election, or to change the members of a small stream.
+	patience = 15 * time.Second
+	// repeatInterval is the pause between two observations.
+	repeatInterval = time.Second
+)
+
+// Check queries every cluster that has a Pod on the Node, in all namespaces. While an objection may clear soon, it
+// repeats that for up to 15 seconds.
 func Check(ctx context.Context, s *kube.Session, node string) (Result, error) {
+	return repeat(ctx, func() (Result, error) { return checkOnce(ctx, s, node) })
+}
+
+// repeat returns the last result of check. Nothing carries over from an earlier one, so a Safe result always rests on
+// one observation in which every cluster could spare the Node.
+func repeat(ctx context.Context, check func() (Result, error)) (Result, error) {
+	deadline := time.Now().Add(patience)
+	for {
+		result, err := check()
+		mayClearSoon := slices.ContainsFunc(result.Clusters, func(c Cluster) bool { return c.mayClearSoon })
+		if err != nil || !mayClearSoon || time.Now().After(deadline) {
+			return result, err
+		}
+
+		select {
+		case <-ctx.Done():
+			return result, nil
+		case <-time.After(repeatInterval):
+		}
+	}
+}
+
+func checkOnce(ctx context.Context, s *kube.Session, node string) (Result, error) {
 	var list corev1.PodList
 	nodeErr := s.Get(ctx, client.ObjectKey{Name: node}, &corev1.Node{}) // a misspelled Node has no Pods
 	podsErr := s.List(ctx, &list, client.MatchingFields{"spec.nodeName": node})

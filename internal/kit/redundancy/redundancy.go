@@ -37,6 +37,9 @@ type Group struct {
 	MinZones int
 	// Unknown, if set, explains why the replicas on these members cannot be counted.
 	Unknown string
+	// MayClearSoon is true if the group lacks a replica, or is Unknown, for a reason that usually ends within seconds,
+	// such as an election. That is a reason to observe it again, and changes no count.
+	MayClearSoon bool
 	// Refusal, if set, explains why none of these members may stop, whatever the count.
 	Refusal string
 	// Loss is what deleting a member's Pod discards, because it has no replica on a persistent volume or elsewhere.

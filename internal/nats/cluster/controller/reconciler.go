@@ -102,6 +102,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster
 	state := newReconciliation(r, cluster)
 	state.env.NATS.QueryTime = queryShares * share
 	state.env.NATS.ReloadTime = reloadShares * share
+	state.env.NATS.ConfirmTime = pdb.LagTolerance
 
 	stepsCtx, cancel := observe.WithTimeout(ctx, stepShares*share)
 	defer cancel()

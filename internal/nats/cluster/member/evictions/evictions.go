@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -53,7 +54,7 @@ func SyncBudget(
 	switch {
 	case cluster.Spec.PodDisruptionBudget.IsEnabled():
 		if known && result.Managed {
-			members := debouncer.Observe(budgetMembers(snap), env.Clock.Now())
+			members := debounce(debouncer, snap, env.Clock.Now())
 			result.ToleratesLag = slices.ContainsFunc(members, func(m pdb.Member) bool { return m.State == pdb.Lagging })
 			err = applyBudget(ctx, env, snap, live, members)
 		}
@@ -70,6 +71,14 @@ func SyncBudget(
 		return result, step.Fail(cluster, err)
 	}
 	return result, outcome.Continue()
+}
+
+// debounce returns the members with lasting lag changed to Impaired. The time in which the observation was repeated
+// counts as lag, so that repeating it does not delay the budget.
+func debounce(debouncer *pdb.Debouncer, snap observe.Snapshot, now time.Time) []pdb.Member {
+	members := budgetMembers(snap)
+	debouncer.Observe(members, now.Add(-snap.Settled.Lasted))
+	return debouncer.Observe(members, now)
 }
 
 // applyBudget writes the budget, and emits an event if its limit changes. live is empty if there is none.
@@ -229,6 +238,7 @@ func (v replicaView) raftGroups(placement settled.Placement) []redundancy.Group 
 		first.Name = "the client Service"
 	default:
 		first.Unknown = "no meta leader reports the JetStream members"
+		first.MayClearSoon = v.hasNoKnownFault()
 	}
 
 	groups := []redundancy.Group{first}
@@ -245,6 +255,7 @@ func (v replicaView) raftGroups(placement settled.Placement) []redundancy.Group 
 			memberState(server.WithoutSidecars(), v.verdict) != pdb.Down {
 			silent := v.group(settled.PlacedGroup{Servers: []string{server.Name}})
 			silent.Unknown = server.Name + " did not report its streams"
+			silent.MayClearSoon = v.hasNoKnownFault()
 			groups = append(groups, silent)
 		}
 	}
@@ -260,11 +271,13 @@ func (v replicaView) group(placed settled.PlacedGroup) redundancy.Group {
 		}
 	}
 
+	var damaged []string
 	for _, d := range v.damage {
 		if placed.Name != "" && v.verdict.Replicas[d.GroupReference].Title == placed.Name {
-			unavailable = append(unavailable, d.Damaged...)
+			damaged = append(damaged, d.Damaged...)
 		}
 	}
+	unavailable = append(unavailable, damaged...)
 
 	var members []redundancy.Member
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(placed.Servers))) {
@@ -285,5 +298,15 @@ func (v replicaView) group(placed settled.PlacedGroup) redundancy.Group {
 	} else if len(unchecked) > 0 {
 		group.Unknown = v.verdict.DescribeUnchecked(unchecked)
 	}
+
+	isIncomplete := group.Unknown != "" || len(group.Down()) > 0 || placed.LacksReplica()
+	group.MayClearSoon = isIncomplete && len(damaged) == 0 && v.hasNoKnownFault()
 	return group
+}
+
+// hasNoKnownFault reports whether every Pod is ready and every server runs JetStream. A group is then most likely to be
+// incomplete because of a client's change, an election, a burst of writes or a slow reply.
+func (v replicaView) hasNoKnownFault() bool {
+	isServing := func(server observe.Server) bool { return server.WithoutSidecars().IsServing() }
+	return lists.All(v.servers, isServing) && len(v.verdict.Down)+len(v.verdict.WriteFailed) == 0
 }

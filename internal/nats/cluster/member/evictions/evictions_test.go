@@ -2,6 +2,7 @@ package evictions
 
 import (
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
@@ -45,6 +47,68 @@ func TestReplicasOnAnUncheckedServerCannotBeCounted(t *testing.T) {
 	} {
 		if got := view.group(settled.PlacedGroup{Servers: servers}).Unknown; got != want {
 			t.Errorf("a group on %v is unknown because %q, want %q", servers, got, want)
+		}
+	}
+}
+
+func TestOnlyAGroupWithoutAKnownFaultMayClearSoon(t *testing.T) {
+	const title = "stream A/S"
+	lag := []settled.Unsettled{{Group: title, Servers: []string{"nats-1"}}}
+	orders := settled.Group{Account: "A", Stream: "S"}
+
+	for name, tc := range map[string]struct {
+		change func(*replicaView, *settled.PlacedGroup)
+		want   bool
+	}{
+		"healthy":  {change: func(*replicaView, *settled.PlacedGroup) {}, want: false},
+		"lag":      {change: func(v *replicaView, _ *settled.PlacedGroup) { v.verdict.Groups = lag }, want: true},
+		"move":     {change: func(_ *replicaView, g *settled.PlacedGroup) { g.Moving = true }, want: true},
+		"creation": {change: func(_ *replicaView, g *settled.PlacedGroup) { g.Servers = g.Servers[:1] }, want: true},
+		"unready Pod": {
+			change: func(v *replicaView, _ *settled.PlacedGroup) { v.servers[1].Pod.Status.Conditions = nil },
+			want:   false,
+		},
+		"write error": {
+			change: func(v *replicaView, _ *settled.PlacedGroup) { v.verdict.WriteFailed = []string{"nats-1"} },
+			want:   false,
+		},
+		"damage": {
+			change: func(v *replicaView, _ *settled.PlacedGroup) {
+				v.verdict.Replicas = map[settled.Group]replicas.Group{orders: {Title: title}}
+				v.damage = []v1beta1.DamagedStream{{GroupReference: orders, Damaged: []string{"nats-1"}}}
+			},
+			want: false,
+		},
+	} {
+		view := uncheckedView()
+		view.verdict.Unchecked = nil
+		placed := settled.PlacedGroup{Name: title, Replicas: 3, Servers: view.servers.Names()}
+		tc.change(&view, &placed)
+
+		if got := view.group(placed).MayClearSoon; got != tc.want {
+			t.Errorf("%s: MayClearSoon = %t, want %t", name, got, tc.want)
+		}
+	}
+}
+
+func TestRepeatedObservationsDoNotDelayTheBudget(t *testing.T) {
+	cluster := &v1beta1.NatsCluster{Spec: v1beta1.NatsClusterSpec{Replicas: 3}}
+	cluster.Name = "nats"
+	for lasted, want := range map[time.Duration]pdb.State{
+		pdb.LagTolerance - time.Second: pdb.Lagging,
+		pdb.LagTolerance:               pdb.Impaired,
+	} {
+		view := uncheckedView()
+		view.verdict.Unchecked = nil
+		snap := observe.Snapshot{Cluster: cluster, Servers: fact.Known(view.servers), Settled: view.verdict}
+		var debouncer pdb.Debouncer
+		start := time.Now()
+		debounce(&debouncer, snap, start)
+
+		snap.Settled.Groups = []settled.Unsettled{{Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"nats-0"}}}
+		snap.Settled.Lasted = lasted
+		if got := debounce(&debouncer, snap, start.Add(time.Minute))[0].State; got != want {
+			t.Errorf("after %s of lag: state = %v, want %v", lasted, got, want)
 		}
 	}
 }
