@@ -32,6 +32,8 @@ const (
 	settledFor = 10 * time.Second
 	// operationLimit allows for a Garage drain, or the verification of four Garage nodes.
 	operationLimit = time.Hour
+	// minSamples is the least number of checks outside an operation. One chance objection then decides no run.
+	minSamples = 3 * falsealarm.SamplesPerObjection
 )
 
 // A faultFreeRun makes legal changes, one at a time, and fails on every alarm.
@@ -57,7 +59,12 @@ func (r *run) runWithoutFaults() {
 			f.carryOut(step)
 		}
 	}
+
+	f.watchUntil("the last rest", duringSteadyState, func([]resource) bool { return f.judge.Samples >= minSamples })
 	r.history.Printf("the status or check-node objected in %d of %d checks", f.judge.Objections, f.judge.Samples)
+	if err := f.judge.CheckRate(); err != nil {
+		f.Error(err)
+	}
 }
 
 func (r *run) pluginOutput(ctx context.Context, args ...string) []byte {

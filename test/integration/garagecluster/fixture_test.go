@@ -70,15 +70,21 @@ func start(tb testing.TB) *fixture {
 func startServers(tb testing.TB, servers map[string]string) *fixture {
 	tb.Helper()
 	l := newFixture(tb)
-	l.kubelet = kubelet.Start(tb, l.Env.Config, kubelet.Options{
-		Namespace: l.Namespace, Servers: servers, Job: l.runTask,
-	})
+	l.startKubelet(kubelet.Options{Servers: servers})
+	return l
+}
+
+// startKubelet runs the Pods of the fixture's namespace.
+func (l *fixture) startKubelet(options kubelet.Options) {
+	l.Helper()
+	options.Namespace = l.Namespace
+	options.Job = l.runTask
+	l.kubelet = kubelet.Start(l.TB, l.Env.Config, options)
 	l.Cleanup(func() {
 		if l.Failed() {
 			l.logStatuses()
 		}
 	})
-	return l
 }
 
 func (l *fixture) runTask(args []string, folder func(string) (string, error)) (message string, code int32) {

@@ -3,6 +3,11 @@
 package garagecluster
 
 import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,9 +16,11 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/cli-runtime/pkg/genericiooptions"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
@@ -21,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/fastclock"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/falsealarm"
 	"github.com/holdfast-dev/holdfast/test/support/ledgerproc"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -43,10 +51,25 @@ func inTimeZone(zone string) func(*v1beta2.GarageClusterSpec) {
 	}
 }
 
+// startOnNodes returns a fixture without a controller. Each storage node has its own Node, which the plugin can reach.
+func startOnNodes(t *testing.T, count int32) *fixture {
+	t.Helper()
+	l := newFixture(t)
+	nodeOf := func(pod string) string { return l.Namespace + "-" + pod }
+	l.startKubelet(kubelet.Options{Servers: kubelet.DefaultGarageFromEnv(t), NodeOf: nodeOf})
+
+	routes := http.NewServeMux()
+	routes.HandleFunc(kubelet.PortForwardRoute, l.kubelet.ServePortForward)
+	for i := range count {
+		l.kubelet.AddNodes(routes, nodeOf(fmt.Sprintf("garage-storage-%d-0", i)))
+	}
+	return l
+}
+
 // startHabits returns a healthy cluster with a replica on each node, and its untidy clients.
 func startHabits(t *testing.T, nodes int32) (*drainFixture, *ledgerproc.Ledger) {
 	t.Helper()
-	l := &drainFixture{fixture: startServers(t, kubelet.DefaultGarageFromEnv(t))}
+	l := &drainFixture{fixture: startOnNodes(t, nodes)}
 	l.startController(controllerOptions{clock: l.clock})
 
 	l.cluster = l.fixture.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) {
@@ -65,6 +88,21 @@ func startHabits(t *testing.T, nodes int32) (*drainFixture, *ledgerproc.Ledger) 
 	bucket, err := realgarage.NewBucket(l.Context(), l.server(0), "bucket")
 	l.Must(err)
 	return l, l.startSDKLedger(bucket, clusterName, "--habits", "--rate=4")
+}
+
+func (l *drainFixture) newJudge() *falsealarm.Judge {
+	kubeconfig := env.Kubeconfig(l.TB, l.Env.Config, l.Namespace)
+	return &falsealarm.Judge{
+		Client:  l.Client,
+		Cluster: l.cluster.DeepCopy(),
+		Logf:    l.Logf,
+		Plugin: func(ctx context.Context, args ...string) []byte {
+			var output strings.Builder
+			streams := genericiooptions.IOStreams{In: io.MultiReader(), Out: &output, ErrOut: l.Output()}
+			cli.Run(ctx, append(args, "--kubeconfig="+kubeconfig), streams)
+			return []byte(output.String())
+		},
+	}
 }
 
 // No fault is injected, so every alarm is false.
@@ -101,6 +139,27 @@ func TestHabitsOfApplicationsRaiseNoAlarm(t *testing.T) {
 	} {
 		l.Eventually(load.Count).WithArguments(habit).ShouldNot(gomega.BeZero(), habit)
 	}
+	load.ExpectIntact()
+}
+
+func TestStatusAndNodeCheckAcceptTheHabitsOfApplications(t *testing.T) {
+	tier.FullOnly(t)
+	realgarage.NeedsTestBuild(t)
+	t.Parallel()
+	l, load := startHabits(t, 3)
+	l.waitForPDB(l.cluster)
+	judge := l.newJudge()
+
+	l.requestVerification()
+	l.observeUntil("there are enough checks", func() bool {
+		l.expectNoAlarm() // it allows for the fast clock when it judges Stalled
+		alarms, err := judge.Check(t.Context(), false /* isOperating */)
+		l.Must(err)
+		l.Expect(alarms).NotTo(gomega.ContainElement(gomega.HaveField("Kind", gomega.Not(gomega.Equal(falsealarm.Stalled)))))
+		return judge.Samples >= falsealarm.SamplesPerObjection
+	})
+
+	l.Expect(judge.CheckRate()).To(gomega.Succeed())
 	load.ExpectIntact()
 }
 

@@ -84,18 +84,23 @@ func startDisksUnder(
 	l.Add(loginSecret(), cluster)
 	l.untilSteady("demo")
 	l.untilMeshed(trio...)
+	l.createOrders(count)
+	return l
+}
 
+// createOrders finds the servers' stores, and creates the stream orders with demo-0 as its leader.
+func (l *disks) createOrders(count int) {
+	l.Helper()
 	for _, server := range trio {
 		l.stores[server] = l.kubelet.ClaimDir("data-"+server+"-0") + "/jetstream/jetstream"
 	}
 
 	l.use(func(js jetstream.JetStream) error {
-		l.ok(realnats.CreateStream(t.Context(), js, jetstream.StreamConfig{Name: "orders", Replicas: 3}))
-		l.ok(js.CreateConsumer(t.Context(), "orders", jetstream.ConsumerConfig{Durable: "billing"}))
-		l.ok(realnats.Lead(t.Context(), js, "orders", "demo-0"))
-		return realnats.Publish(t.Context(), js, "orders", 1, count)
+		l.ok(realnats.CreateStream(l.Context(), js, jetstream.StreamConfig{Name: "orders", Replicas: 3}))
+		l.ok(js.CreateConsumer(l.Context(), "orders", jetstream.ConsumerConfig{Durable: "billing"}))
+		l.ok(realnats.Lead(l.Context(), js, "orders", "demo-0"))
+		return realnats.Publish(l.Context(), js, "orders", 1, count)
 	})
-	return l
 }
 
 // checkStore runs the init container of a server.

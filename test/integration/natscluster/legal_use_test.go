@@ -97,7 +97,7 @@ func TestLegalUseRaisesNoAlarm(t *testing.T) {
 				t.Errorf("false alarm at %s: %s", time.Now().Format(time.TimeOnly), alarm)
 			}
 			return isDone()
-		}).WithTimeout(15*time.Minute).WithPolling(3*time.Second).Should(gomega.BeTrue(), what)
+		}).WithTimeout(15*time.Minute).WithPolling(time.Second/2).Should(gomega.BeTrue(), what)
 	}
 
 	// Each stage ends with a verification, during which the edits go on.
@@ -119,6 +119,7 @@ func TestLegalUseRaisesNoAlarm(t *testing.T) {
 
 	// A difference that the last of those edits has caused needs this long to be reported.
 	watchUntil("the streams rest", func() bool { return time.Since(editedAt) > 45*time.Second })
+	watchUntil("there are enough checks", func() bool { return judge.Samples >= falsealarm.SamplesPerObjection })
 
 	// The edits go on, and the condition is Unknown while one of them moves a stream.
 	watchUntil("the replicas agree", func() bool {
@@ -127,5 +128,6 @@ func TestLegalUseRaisesNoAlarm(t *testing.T) {
 
 	t.Logf("%d edits; the status or check-node objected in %d of %d checks",
 		load.Count("edits"), judge.Objections, judge.Samples)
+	l.Expect(judge.CheckRate()).To(gomega.Succeed())
 	load.ExpectIntact()
 }

@@ -2,7 +2,8 @@
 //
 // Nothing excuses a report of damage, a suspicion, a repair, Stalled, or an unverified result outside the documented
 // limits. A running operation excuses a status other than Healthy, a closed disruption budget, and a refusal from
-// check-node. Data with one replica also excuses that refusal.
+// check-node. Data with one replica also excuses that refusal. Otherwise the status and check-node may object briefly,
+// in one of a hundred checks.
 package falsealarm
 
 import (
@@ -48,15 +49,12 @@ type Alarm struct {
 
 func (a Alarm) String() string { return string(a.Kind) + ": " + a.Detail }
 
-// patience is how long the status and check-node may object. Both describe one moment, in which a new stream may be
-// electing its leader or copying a replica. Neither blocks anything.
+// patience is how long the status and check-node may object without a break, however rarely they do. A stream that has
+// gained a replica can need some time to copy it.
 const patience = 20 * time.Second
 
-// Brief objections are an alarm once they are in more than one of objectionDivisor checks, out of minSamples or more.
-const (
-	objectionDivisor = 3
-	minSamples       = 20
-)
+// SamplesPerObjection is the number of checks in which the status or check-node may object once.
+const SamplesPerObjection = 100
 
 // A Judge watches one cluster, which must be the only one in its namespace.
 type Judge struct {
@@ -117,6 +115,19 @@ func (j *Judge) Check(ctx context.Context, isOperating bool) ([]Alarm, error) {
 		j.reported[key] = true
 	}
 	return fresh, nil
+}
+
+// CheckRate returns an error if the status or check-node has objected too often, or if there were too few checks to
+// tell. Call it at the end of a run.
+func (j *Judge) CheckRate() error {
+	switch {
+	case j.Samples < SamplesPerObjection:
+		return fmt.Errorf("%d checks are too few to measure a rate of 1 in %d", j.Samples, SamplesPerObjection)
+	case j.Objections*SamplesPerObjection > j.Samples:
+		return fmt.Errorf("the status or check-node objected in %d of %d checks, want at most 1 in %d",
+			j.Objections, j.Samples, SamplesPerObjection)
+	}
+	return nil
 }
 
 var count = regexp.MustCompile(`\d+ messages|\(sequences [^)]*\)`)
@@ -204,9 +215,6 @@ func (j *Judge) checkIdle(ctx context.Context) ([]Alarm, error) {
 	j.Samples++
 	if unhealthy != "" || refusal != "" {
 		j.Objections++
-	}
-	if j.Samples >= minSamples && j.Objections > j.Samples/objectionDivisor {
-		alarms = append(alarms, Alarm{Unhealthy, "the status or check-node objects too often"})
 	}
 
 	for _, objection := range []Alarm{

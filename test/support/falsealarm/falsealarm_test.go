@@ -85,3 +85,19 @@ func TestObjectionMustLastWithoutABreak(t *testing.T) {
 		}
 	})
 }
+
+func TestRateIsAtMostOneInAHundred(t *testing.T) {
+	for name, tc := range map[string]struct {
+		objections, samples int
+		passes              bool
+	}{
+		"too few checks":  {objections: 0, samples: 99, passes: false},
+		"at the limit":    {objections: 3, samples: 300, passes: true},
+		"above the limit": {objections: 3, samples: 299, passes: false},
+	} {
+		judge := &Judge{Objections: tc.objections, Samples: tc.samples}
+		if err := judge.CheckRate(); (err == nil) != tc.passes {
+			t.Errorf("%s: CheckRate() = %v, want it to pass: %t", name, err, tc.passes)
+		}
+	}
+}
