@@ -9,8 +9,10 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -43,7 +45,6 @@ func (l *disks) scaleOrders(replicas int) {
 
 func TestStreamThatGainsReplicasQuicklyCausesNoObjection(t *testing.T) {
 	l := startDisksOnThreeNodes(t, 500, &skippingClock{})
-	before := condition(l.cluster("demo"), v1beta1.ConditionSettled)
 
 	for range 3 {
 		l.scaleOrders(1)
@@ -52,12 +53,11 @@ func TestStreamThatGainsReplicasQuicklyCausesNoObjection(t *testing.T) {
 		l.scaleOrders(3)
 		l.expectPlugin(l.checkNodeOf("demo-0"), `^exit 0: .* 2 of 3 replicas: the JetStream meta group, stream \$G/orders`)
 	}
-
-	l.Expect(condition(l.cluster("demo"), v1beta1.ConditionSettled)).To(gomega.Equal(before))
 }
 
-func TestStreamThatCannotCopyItsNewReplicasCausesObjections(t *testing.T) {
-	l := startDisksOnThreeNodes(t, 1500, &skippingClock{})
+// startEndlessCopy gives orders two new replicas, while its only one cannot read a message.
+func (l *disks) startEndlessCopy() {
+	l.Helper()
 	l.scaleOrders(1)
 	l.expectPlugin(l.checkNodeOf("demo-0"), "The only replica is on this Node")
 
@@ -66,8 +66,25 @@ func TestStreamThatCannotCopyItsNewReplicasCausesObjections(t *testing.T) {
 	l.kubelet.MarkSchedulable("demo-0-0")
 	l.untilMeshed(trio...)
 	l.untilSteady("demo")
-
 	l.scaleOrders(3)
+}
+
+// The test ends the lag by deleting the stream, so that its length does not depend on the host's speed.
+func TestLagOfAFewSecondsKeepsAClusterSettled(t *testing.T) {
+	l := startDisksOnThreeNodes(t, 1500, &skippingClock{})
+	settled := func() metav1.ConditionStatus { return condition(l.cluster("demo"), v1beta1.ConditionSettled).Status }
+
+	l.startEndlessCopy()
+	l.Consistently(settled, 5*time.Second).Should(gomega.Equal(metav1.ConditionTrue))
+	l.use(func(js jetstream.JetStream) error { return js.DeleteStream(t.Context(), "orders") })
+
+	l.Consistently(settled, 2*pdb.LagTolerance).Should(gomega.Equal(metav1.ConditionTrue))
+}
+
+func TestStreamThatCannotCopyItsNewReplicasCausesObjections(t *testing.T) {
+	l := startDisksOnThreeNodes(t, 1500, &skippingClock{})
+	l.startEndlessCopy()
+
 	l.expectPlugin(l.checkNodeOf("demo-0"), "^exit [23]: .* replicas are moving between servers")
 	l.Eventually(l.evictionLimit).Should(gomega.BeZero())
 	l.Eventually(l.plugin).WithArguments("status").Should(gomega.ContainSubstring("Degraded"))
