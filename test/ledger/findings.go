@@ -45,7 +45,8 @@ type Finding struct {
 	// Count is the number of affected increments for a counter, and 1 otherwise.
 	Count  uint64 `json:"count"`
 	Detail string `json:"detail"`
-	// At and Endpoint identify the first response that showed the fault. Only the S3 workload sets them.
+	// At and Endpoint identify the first response that showed the fault. The NATS workload sets only At, and only for
+	// Misreported.
 	At       time.Time `json:"at,omitzero"`
 	Endpoint string    `json:"endpoint,omitempty"`
 }

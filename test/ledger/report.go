@@ -24,7 +24,7 @@ type Report struct {
 	Checkpoint uint64 `json:"checkpoint,omitempty"`
 	// Faults has a count for every kind that the workload checks, including zeros.
 	Faults map[Kind]uint64 `json:"faults"`
-	// Findings lists individual faults, up to MaxFindings.
+	// Findings lists individual faults, up to MaxFindings of each kind in each stream.
 	Findings []Finding `json:"findings,omitempty"`
 	// Harmless counts observations that are not faults, such as redeliveries.
 	Harmless []Count `json:"harmless,omitempty"`
@@ -36,7 +36,8 @@ type Report struct {
 	Changes []Change `json:"changes,omitempty"`
 }
 
-// MaxFindings bounds Report.Findings; Report.Faults counts all.
+// MaxFindings bounds Report.Findings for each kind and stream, so that a flood of tolerated findings hides no others.
+// Report.Faults counts all.
 const MaxFindings = 100
 
 // DownloadsRepeated names the counter of S3 downloads that were repeated because their body was interrupted. An
@@ -49,6 +50,17 @@ const AbortedOverwrites = "reads that missed an object or its data after an inte
 
 // Edits names the counter of the changes that the habits of the NATS workload have made to streams and consumers.
 const Edits = "edits"
+
+// These counters have the acknowledged writes to the other kinds of data that the NATS workload can verify.
+const (
+	QueueMessages    = "work queue messages"
+	InterestMessages = "Interest messages"
+	MirroredMessages = "mirrored messages"
+	KeyWrites        = "writes to keys with history"
+)
+
+// OtherKinds lists those counters.
+var OtherKinds = []string{QueueMessages, InterestMessages, MirroredMessages, KeyWrites}
 
 // Count is a named counter.
 type Count struct {

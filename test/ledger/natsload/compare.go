@@ -22,6 +22,8 @@ type Delivery struct {
 // History is everything known about one stream.
 type History struct {
 	Stream string
+	// RemovesConsumed is true for a work queue or an Interest stream, in which a delivered message need not stay.
+	RemovesConsumed bool
 	// Acknowledged are the messages with the sequence of their acknowledgement, in the order they were sent.
 	Acknowledged []Message
 	// Unresolved are the ids that were sent and never acknowledged.
@@ -42,6 +44,7 @@ func Compare(h History) (faults []ledger.Finding, redelivered int) {
 	delivered := f.checkCopies(h, seen)
 	for _, m := range h.Acknowledged {
 		switch {
+		case h.RemovesConsumed && delivered[m.ID]:
 		case !stored[m.ID] && delivered[m.ID]:
 			f.add(ledger.Lost, m, "acknowledged, not in the stream; the consumer had seen it")
 		case !stored[m.ID]:

@@ -270,21 +270,23 @@ func TestCompareFindsExactlyTheFault(t *testing.T) {
 
 // After a restore, only the messages and confirmations from before the checkpoint are required.
 func TestCheckpoint(t *testing.T) {
-	stream := oneWriter(t).load.streams[0]
+	load := oneWriter(t).load
+	stream := load.streams[0]
+	reader := stream.readers[0]
 	all := []Message{at(1, "a"), at(2, "b"), at(3, "c"), at(4, "d")}
 	stream.acked = all[:2]
-	stream.delivered = got(all[:2]...)
-	rewind := stream.checkpoint()
+	reader.delivered = got(all[:2]...)
+	rewind := load.Checkpoint()
 	stream.acked = all
-	stream.delivered = got(all[0], all[1], all[2], all[3], all[2])
+	reader.delivered = got(all[0], all[1], all[2], all[3], all[2])
 
 	rewind()
-	if faults, _ := Compare(stream.history(all[:3])); len(faults) > 0 {
+	if faults, _ := Compare(reader.history(all[:3])); len(faults) > 0 {
 		t.Errorf("a restore from after the checkpoint has faults: %v", faults)
 	}
 
-	stream.delivered = append(stream.delivered, got(all[0])...)
-	faults, _ := Compare(stream.history(all[:1]))
+	reader.delivered = append(reader.delivered, got(all[0])...)
+	faults, _ := Compare(reader.history(all[:1]))
 	// Expect a repeated and b lost.
 	if len(faults) != 2 {
 		t.Fatalf("len(faults) = %v, want 2: %+v", len(faults), faults)

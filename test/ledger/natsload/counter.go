@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -84,6 +85,7 @@ func (w *writer) raise(ctx context.Context, numbers map[string]uint64, revision 
 		panic(err) // a map of numbers
 	}
 
+	var refusedAt time.Time
 	for doubtful := false; ; {
 		w.setUnresolved(true)
 		attempt, cancel := context.WithTimeout(ctx, ackTimeout)
@@ -96,6 +98,8 @@ func (w *writer) raise(ctx context.Context, numbers map[string]uint64, revision 
 		if !errors.Is(err, jetstream.ErrKeyRevisionMismatch) {
 			doubtful = true
 			w.Failed(err)
+		} else if refusedAt.IsZero() {
+			refusedAt = time.Now()
 		}
 
 		now, at, err := w.readUntil(ctx)
@@ -108,6 +112,7 @@ func (w *writer) raise(ctx context.Context, numbers map[string]uint64, revision 
 			if !doubtful {
 				w.load.runner.Found.Add(ledger.Finding{
 					Kind: ledger.Misreported, Stream: w.load.bucket(), ID: w.counter + "/" + w.name, Count: 1,
+					Sequence: revision, At: refusedAt,
 					Detail: fmt.Sprintf("the update of revision %d was only refused, but took effect", revision),
 				})
 			}

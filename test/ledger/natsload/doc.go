@@ -34,14 +34,35 @@
 // most one attempt applies. At the end, a number below the writer's successes is lost, and one above is doubled.
 //
 // A refusal is not trusted, because a leader that has not noticed its successor can refuse a write that also reaches
-// that successor. Such a write counts as a success, and is reported as Misreported.
+// that successor. Such a write counts as a success, and is reported as Misreported, with the time of the refusal.
+//
+// # Other kinds of data
+//
+// Config.AllKinds adds the following, each with one writer. None has an edit or a limit other than the bucket's
+// history, so every acknowledged write is accounted for. The records take about 200 bytes per message.
+//
+//   - <Name>-queue is a work queue with two subjects, and <Name>-interest an Interest stream. Each has a prompt
+//     consumer, and a lagging one that stays up to 500 messages behind until Finish. Every fault therefore meets stored
+//     messages. An acknowledged message that its consumer never receives is Lost, or Unseen if it is still stored. An
+//     unanswered publish is not retried, and may be delivered once or not at all.
+//   - <Name>-mirror mirrors <Name>-origin, and must have each acknowledged message at the same sequence. A message is
+//     Stale if the mirror has not reached it by the final timeout, and Lost if the mirror has passed it.
+//   - <Name>-origin has a lagging consumer too, and a parked one. The parked consumer acknowledges eight of the first
+//     ten messages, and is not read again until Finish. It must then deliver the other two and the eleventh, or they
+//     are Unseen. Any of the eight is Repeated.
+//   - The bucket <Name>-keys keeps five revisions of each key, which is put, deleted and purged. An acknowledged
+//     revision is Lost if it is missing although no purge and fewer than five revisions follow it. A revision that
+//     should have left is Returned. The writer checks a key before each write, and leaves it alone while it looks
+//     wrong, so that the fault is still there at Finish.
+//
+// All final reads go to the leaders. They do not show a difference on another replica.
 //
 // # Habits
 //
 // With [Habits], further clients use JetStream as real applications do, so that a test can look for false alarms. Their
 // streams have every retention, limits that are reached, TTLs, key-value history, mirrors, sources, purges and
-// watchers. Other streams, consumers and MQTT sessions come and go. Their data is not verified, and they continue
-// during a pause and after Finish.
+// watchers. Other streams, consumers and MQTT sessions come and go. Their data is not verified, because the edits
+// decide what stays. They continue during a pause and after Finish.
 //
 // Each stream alternates between a round of random edits under heavy load and a rest, in which a lasting difference
 // between its replicas would be reported. The seed fixes the choices, but not what the server answers. The log has each

@@ -14,67 +14,67 @@ import (
 )
 
 const (
-	// readers is the number of concurrent requests when a stream is re-read.
-	readers = 16
-	// confirmAfter is how long a stream must appear missing or truncated before the ledger accepts that.
+	// concurrentReads is the number of concurrent requests when a stream is re-read.
+	concurrentReads = 16
+	// confirmAfter is how long data must appear missing before the ledger accepts that.
 	confirmAfter = 5 * time.Second
 	// redelivered is the report label for legitimate redeliveries.
 	redelivered = "redelivered"
 )
 
-// Compare waits for the consumers, then re-reads and compares.
+// Compare waits for the consumers and the mirror, then re-reads and compares.
 func (l *load) Compare(running context.Context) {
-	ctx, cancel := context.WithTimeout(running, l.runner.Bound())
-	l.eachStream(func(streamLoad *streamLoad) { streamLoad.drain(ctx) })
-	cancel()
-	ctx, cancel = context.WithTimeout(running, l.runner.Bound())
-	defer cancel()
-	l.compare(ctx)
+	var waits, checks []func(context.Context)
+	for _, stream := range l.streams {
+		for _, r := range stream.readers {
+			waits = append(waits, r.drain)
+		}
+		checks = append(checks, stream.verify)
+	}
+	checks = append(checks, l.verifyCounters)
+
+	if k := l.kinds; k != nil {
+		waits = append(waits, k.mirror.catchUp, k.parked.verify)
+		checks = append(checks, k.mirror.verify, k.keys.verify)
+	}
+	l.runPhase(running, waits)
+	l.runPhase(running, checks)
 }
 
-func (l *load) eachStream(do func(*streamLoad)) {
+// runPhase runs the tasks concurrently, within the runner's bound.
+func (l *load) runPhase(running context.Context, tasks []func(context.Context)) {
+	ctx, cancel := context.WithTimeout(running, l.runner.Bound())
+	defer cancel()
+
 	var all sync.WaitGroup
-	for _, streamLoad := range l.streams {
-		all.Go(func() { do(streamLoad) })
+	for _, task := range tasks {
+		all.Go(func() { task(ctx) })
 	}
 	all.Wait()
 }
 
-// drain waits until the consumer has seen all there is to see, or ctx ends.
-func (l *streamLoad) drain(ctx context.Context) {
-	for ctx.Err() == nil && !l.sawAll() {
-		// A lost message never arrives, so also stop when the server has nothing pending.
-		attempt, cancel := context.WithTimeout(ctx, ackTimeout)
-		info, err := l.consumer.Info(attempt)
-		cancel()
-		if err == nil && info.NumPending == 0 && info.NumAckPending == 0 {
-			return
+func (l *streamLoad) verify(ctx context.Context) {
+	found := l.load.runner.Found
+	stored, _, err := reread(ctx, l.js, l.name, l.lastAcknowledged())
+	if err != nil {
+		// An unreadable stream is unverified, not lost.
+		found.Problem("stream %s is unverified because re-reading it failed: %v", l.name, err)
+		return
+	}
+
+	for _, r := range l.readers {
+		faults, again := Compare(r.history(stored))
+		if len(l.readers) > 1 {
+			for i := range faults {
+				faults[i].Detail = "consumer " + r.name + ": " + faults[i].Detail
+			}
 		}
-		run.Pause(ctx, afterFailure)
+		found.Add(faults...)
+		found.Harmless(redelivered, again)
 	}
 }
 
-// sawAll reports whether the last acknowledged sequence was delivered and confirmed. Compare checks for gaps and
-// reordering.
-func (l *streamLoad) sawAll() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.acked) == 0 ||
-		(l.highest >= l.acked[len(l.acked)-1].Sequence && l.delivered[len(l.delivered)-1].Confirmed)
-}
-
-func (l *load) compare(ctx context.Context) {
-	l.eachStream(func(streamLoad *streamLoad) {
-		stored, err := streamLoad.reread(ctx)
-		if err != nil {
-			// An unreadable stream is unverified, not lost.
-			l.runner.Found.Problem("stream %s is unverified because re-reading it failed: %v", streamLoad.name, err)
-			return
-		}
-		faults, again := Compare(streamLoad.history(stored))
-		l.runner.Found.Add(faults...)
-		l.runner.Found.Harmless(redelivered, again)
-	})
+func (l *load) verifyCounters(ctx context.Context) {
 	for _, w := range l.writers {
 		stored, err := w.final(ctx)
 		if err != nil {
@@ -91,38 +91,37 @@ func (l *load) compare(ctx context.Context) {
 	}
 }
 
+// history returns what the publisher knows.
 func (l *streamLoad) history(stored []Message) History {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	h := History{Stream: l.name, Acknowledged: l.acked, Stored: stored, Delivered: append([]Delivery(nil), l.delivered...)}
-	if l.confirmedBefore != nil {
-		for i := *l.confirmedBefore; i < len(h.Delivered); i++ {
-			h.Delivered[i].Confirmed = false
-		}
+	h := History{
+		Stream: l.name, RemovesConsumed: l.removesConsumed(),
+		Acknowledged: slices.Clone(l.acked), Unresolved: slices.Clone(l.unresolved), Stored: stored,
 	}
-	h.Unresolved = slices.Clone(l.later)
 	if l.sending != "" {
 		h.Unresolved = append(h.Unresolved, l.sending)
 	}
 	return h
 }
 
-// reread fetches every stored message from the stream leader.
-func (l *streamLoad) reread(ctx context.Context) ([]Message, error) {
-	stream, err := l.find(ctx)
+// reread fetches every stored message from the stream leader, and returns them with the stream's last sequence. That
+// should be at least expected.
+func reread(ctx context.Context, js jetstream.JetStream, name string, expected uint64) ([]Message, uint64, error) {
+	stream, err := find(ctx, js, name, expected)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
-		return nil, nil // the whole stream is gone, and with it every message
+		return nil, 0, nil // the whole stream is gone, and with it every message
 	}
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	state := stream.CachedInfo().State
 	if state.LastSeq == 0 || state.Msgs == 0 {
-		return nil, nil
+		return nil, state.LastSeq, nil
 	}
 	found, err := getAll(ctx, stream, state.FirstSeq, state.LastSeq)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	stored := make([]Message, 0, len(found))
 	for i, id := range found {
@@ -130,7 +129,7 @@ func (l *streamLoad) reread(ctx context.Context) ([]Message, error) {
 			stored = append(stored, Message{Sequence: state.FirstSeq + uint64(i), ID: id})
 		}
 	}
-	return stored, nil
+	return stored, state.LastSeq, nil
 }
 
 // getAll returns the IDs at sequences first to last, with "" for missing messages.
@@ -141,7 +140,7 @@ func getAll(ctx context.Context, stream jetstream.Stream, first, last uint64) ([
 	defer cancel(nil)
 	var all sync.WaitGroup
 
-	for range readers {
+	for range concurrentReads {
 		all.Go(func() {
 			for sequence := range next {
 				id, err := get(ctx, stream, sequence)
@@ -164,19 +163,12 @@ func getAll(ctx context.Context, stream jetstream.Stream, first, last uint64) ([
 
 // find returns the stream. It retries a missing or truncated stream for confirmAfter, because a recovering cluster can
 // report either temporarily.
-func (l *streamLoad) find(ctx context.Context) (jetstream.Stream, error) {
-	l.mu.Lock()
-	var expected uint64
-	if len(l.acked) > 0 {
-		expected = l.acked[len(l.acked)-1].Sequence
-	}
-	l.mu.Unlock()
-
+func find(ctx context.Context, js jetstream.JetStream, name string, expected uint64) (jetstream.Stream, error) {
 	confirm, cancel := context.WithTimeout(ctx, confirmAfter)
 	defer cancel()
 	for {
 		attempt, cancel := context.WithTimeout(ctx, 2*time.Second)
-		stream, err := l.js.Stream(attempt, l.name)
+		stream, err := js.Stream(attempt, name)
 		cancel()
 		switch {
 		case err == nil && (stream.CachedInfo().State.LastSeq >= expected || confirm.Err() != nil):

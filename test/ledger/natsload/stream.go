@@ -18,36 +18,62 @@ const (
 	ackTimeout = 500 * time.Millisecond
 	// afterFailure is the pause before the next attempt when one failed at once.
 	afterFailure = 50 * time.Millisecond
-	// durable is the name of each stream's consumer.
-	durable = "ledger"
-	// redeliverAfter is how long the server waits for an acknowledgement of a delivery.
-	redeliverAfter = 2 * time.Second
 )
 
-// streamLoad has the publisher, consumer and records of one stream.
+// streamLoad has the publisher, consumers and records of one stream.
 type streamLoad struct {
 	*run.Tracker
-	load     *load
-	name     string
-	subject  string
-	js       jetstream.JetStream
-	consumer jetstream.Consumer
+	load      *load
+	name      string
+	subject   string
+	retention jetstream.RetentionPolicy
+	// shares, if any, are subjects below subject. The messages go to each in turn.
+	shares []string
+	// counts names the counters of the report that include this stream's messages.
+	counts  []string
+	js      jetstream.JetStream
+	readers []*reader
+	// sent is the number of the last message. It belongs to the publisher.
+	sent int
 
-	mu        sync.Mutex
-	acked     []Message
-	sending   string // the id that is sent and not acknowledged; empty when none is
-	delivered []Delivery
-	highest   uint64 // highest sequence delivered
-	// later has the ids that were acknowledged after a checkpoint, once they have been removed from acked.
-	later []string
-	// confirmedBefore, if set, is the number of deliveries whose confirmations a restored consumer must remember.
-	confirmedBefore *int
+	// mu also guards the records of the readers.
+	mu      sync.Mutex
+	acked   []Message
+	sending string // the id that is sent and not acknowledged; empty when none is
+	// unresolved has the other ids that may or may not be stored: those that the publisher did not retry, and those that
+	// were acknowledged after a checkpoint, once they have been removed from acked.
+	unresolved []string
 }
 
+// addStream adds the stream <Name>-<suffix>.
+func (l *load) addStream(suffix string, readers ...*reader) *streamLoad {
+	name := l.config.Name + "-" + suffix
+	stream := &streamLoad{
+		Tracker: l.runner.Tracker(name, "stream "+name), load: l, name: name,
+		subject: fmt.Sprintf("ledger.%s.%s", l.config.Name, suffix), readers: readers,
+	}
+
+	for _, r := range readers {
+		r.stream = stream
+		if r.share != "" {
+			stream.shares = append(stream.shares, r.share)
+		}
+	}
+	l.streams = append(l.streams, stream)
+	return stream
+}
+
+// removesConsumed reports whether the stream removes a message that its consumers have acknowledged.
+func (l *streamLoad) removesConsumed() bool { return l.retention != jetstream.LimitsPolicy }
+
 func (l *streamLoad) setUp(ctx context.Context) error {
+	subject := l.subject
+	if len(l.shares) > 0 {
+		subject += ".*"
+	}
 	stream, err := l.js.CreateStream(ctx, jetstream.StreamConfig{
-		Name: l.name, Subjects: []string{l.subject}, Storage: jetstream.FileStorage, Replicas: l.load.config.Replicas,
-		Duplicates: l.load.config.duplicates(),
+		Name: l.name, Subjects: []string{subject}, Storage: jetstream.FileStorage, Replicas: l.load.config.Replicas,
+		Retention: l.retention, Duplicates: l.load.config.duplicates(),
 		// Reads must come from the leader, because a replica can lag.
 		AllowDirect: false,
 	})
@@ -65,28 +91,68 @@ func (l *streamLoad) setUp(ctx context.Context) error {
 	if info.State.LastSeq != 0 {
 		return &run.TakenError{What: "stream " + l.name, Holds: "messages"}
 	}
-	l.consumer, err = stream.CreateConsumer(ctx, jetstream.ConsumerConfig{
-		Durable: durable, AckPolicy: jetstream.AckExplicitPolicy, AckWait: redeliverAfter,
-		// One outstanding message makes the delivery order exact.
-		MaxAckPending: 1,
-	})
-	if err != nil {
-		return fmt.Errorf("create its consumer: %w", err)
+
+	for _, r := range l.readers {
+		if r.consumer, err = stream.CreateConsumer(ctx, r.config()); err != nil {
+			return fmt.Errorf("create its consumer: %w", err)
+		}
 	}
 	return nil
 }
 
 // publish sends messages until stop is closed. It finishes the message in flight unless ctx is cancelled.
 func (l *streamLoad) publish(ctx context.Context, stop <-chan struct{}) {
-	n := 0
 	l.load.runner.Ticks(ctx, stop, func() bool {
-		n++
-		return l.send(ctx, fmt.Sprintf("%s/%d", l.name, n))
+		if !l.removesConsumed() {
+			return l.send(ctx, l.next())
+		}
+		l.sendOnce(ctx, l.next())
+		return true
 	})
 }
 
+// next returns a new message, whose body is its id.
+func (l *streamLoad) next() *nats.Msg {
+	l.sent++
+	if len(l.shares) == 0 {
+		return &nats.Msg{Subject: l.subject, Data: fmt.Appendf(nil, "%s/%d", l.name, l.sent)}
+	}
+	share := l.shares[l.sent%len(l.shares)]
+	return &nats.Msg{Subject: l.subject + "." + share, Data: fmt.Appendf(nil, "%s/%s/%d", l.name, share, l.sent)}
+}
+
+// tryPublish makes one attempt to publish a message whose body is its id.
+func tryPublish(ctx context.Context, js jetstream.JetStream, m *nats.Msg) (Message, error) {
+	attempt, cancel := context.WithTimeout(ctx, ackTimeout)
+	defer cancel()
+
+	id := string(m.Data)
+	ack, err := js.PublishMsg(attempt, m, jetstream.WithMsgID(id), jetstream.WithRetryAttempts(0))
+	if err != nil {
+		return Message{}, err
+	}
+	return Message{Sequence: ack.Sequence, ID: id}, nil
+}
+
+// sendOnce does not retry. A restarted server knows only the ids of the messages that it still stores, so it would
+// store the retry of a consumed message again.
+func (l *streamLoad) sendOnce(ctx context.Context, m *nats.Msg) {
+	begin := time.Now()
+	stored, err := tryPublish(ctx, l.js, m)
+	if err == nil {
+		l.acknowledged(stored, time.Since(begin))
+		return
+	}
+
+	l.Retried(err)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.unresolved = append(l.unresolved, string(m.Data))
+}
+
 // send sends one message under one id until it is acknowledged.
-func (l *streamLoad) send(ctx context.Context, id string) bool {
+func (l *streamLoad) send(ctx context.Context, m *nats.Msg) bool {
+	id := string(m.Data)
 	l.mu.Lock()
 	l.sending = id
 	l.mu.Unlock()
@@ -95,12 +161,9 @@ func (l *streamLoad) send(ctx context.Context, id string) bool {
 	begin := time.Now()
 	giveUp := l.load.config.duplicates() - 30*time.Second
 	for time.Since(begin) < giveUp && ctx.Err() == nil {
-		attempt, cancel := context.WithTimeout(ctx, ackTimeout)
-		ack, err := l.js.PublishMsg(attempt, &nats.Msg{Subject: l.subject, Data: []byte(id)},
-			jetstream.WithMsgID(id), jetstream.WithRetryAttempts(0))
-		cancel()
+		stored, err := tryPublish(ctx, l.js, m)
 		if err == nil {
-			l.acknowledged(Message{Sequence: ack.Sequence, ID: id}, time.Since(begin))
+			l.acknowledged(stored, time.Since(begin))
 			return true
 		}
 		l.Retried(err)
@@ -120,65 +183,15 @@ func (l *streamLoad) acknowledged(m Message, took time.Duration) {
 	l.acked = append(l.acked, m)
 	l.sending = ""
 	l.mu.Unlock()
-	l.Acknowledged(m.Sequence, m.ID, took)
+	l.Acknowledged(m.Sequence, m.ID, took, l.counts...)
 }
 
-// consume reads until ctx is done, and resumes from the durable consumer's position after errors.
-func (l *streamLoad) consume(ctx context.Context) {
-	for ctx.Err() == nil {
-		err := l.consumeOnce(ctx)
-		if ctx.Err() != nil {
-			return
-		}
-		l.Failed(err)
-		run.Pause(ctx, afterFailure)
-	}
-}
-
-func (l *streamLoad) consumeOnce(ctx context.Context) error {
-	messages, err := l.consumer.Messages(jetstream.PullHeartbeat(time.Second), jetstream.PullExpiry(5*time.Second))
-	if err != nil {
-		return fmt.Errorf("pull: %w", err)
-	}
-	defer messages.Stop()
-	defer context.AfterFunc(ctx, messages.Stop)()
-
-	for {
-		m, err := messages.Next()
-		if errors.Is(err, jetstream.ErrNoHeartbeat) {
-			// The iterator has already sent a new pull request.
-			l.Failed(err)
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("next: %w", err)
-		}
-		if err := l.receive(ctx, m); err != nil {
-			l.Failed(err)
-		}
-	}
-}
-
-// receive records and acknowledges a delivery, then records the server's confirmation.
-func (l *streamLoad) receive(ctx context.Context, m jetstream.Msg) error {
-	meta, err := m.Metadata()
-	if err != nil {
-		return fmt.Errorf("delivery without a sequence: %w", err)
-	}
+// lastAcknowledged returns the sequence of the last acknowledged message, or 0.
+func (l *streamLoad) lastAcknowledged() uint64 {
 	l.mu.Lock()
-	at := len(l.delivered)
-	l.delivered = append(l.delivered, Delivery{Message: Message{Sequence: meta.Sequence.Stream, ID: string(m.Data())}})
-	l.highest = max(l.highest, meta.Sequence.Stream)
-	l.mu.Unlock()
-	l.Seen()
-
-	attempt, cancel := context.WithTimeout(ctx, ackTimeout)
-	defer cancel()
-	if err := m.DoubleAck(attempt); err != nil {
-		return fmt.Errorf("acknowledge sequence %d: %w", meta.Sequence.Stream, err)
+	defer l.mu.Unlock()
+	if len(l.acked) == 0 {
+		return 0
 	}
-	l.mu.Lock()
-	l.delivered[at].Confirmed = true
-	l.mu.Unlock()
-	return nil
+	return l.acked[len(l.acked)-1].Sequence
 }

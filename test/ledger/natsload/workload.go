@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strconv"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -28,6 +29,9 @@ type Config struct {
 	Streams, Replicas, Counters int
 	// Duplicates is how long the server remembers a message ID, by default five minutes. A longer outage fails the run.
 	Duplicates time.Duration
+	// AllKinds adds and verifies a work queue, an Interest stream, a mirror, a bucket with history and a parked
+	// consumer. See "Other kinds of data" in the package documentation.
+	AllKinds bool
 	// Habits adds streams, buckets and clients whose names begin with <Name>_.
 	Habits Habits
 }
@@ -53,6 +57,7 @@ type load struct {
 
 	streams []*streamLoad
 	writers []*writer
+	kinds   *kinds  // nil without Config.AllKinds
 	habits  *habits // nil unless they are enabled
 	connect []*nats.Conn
 }
@@ -82,6 +87,10 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 		},
 	}
 
+	if config.AllKinds {
+		terms.Counts = append(terms.Counts, ledger.OtherKinds...)
+		terms.Kinds = append(terms.Kinds, ledger.Stale, ledger.Returned)
+	}
 	if config.Habits.Enabled {
 		terms.Counts = append(terms.Counts, ledger.Edits)
 	}
@@ -89,11 +98,10 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 	l.runner.SetWorkload(l)
 
 	for i := range config.Streams {
-		name := fmt.Sprintf("%s-%d", config.Name, i)
-		l.streams = append(l.streams, &streamLoad{
-			Tracker: l.runner.Tracker(name, "stream "+name), load: l, name: name,
-			subject: fmt.Sprintf("ledger.%s.%d", config.Name, i),
-		})
+		l.addStream(strconv.Itoa(i), &reader{name: durable})
+	}
+	if config.AllKinds {
+		l.kinds = newKinds(l)
 	}
 
 	for i := range config.Counters {
@@ -111,7 +119,7 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 	return l, nil
 }
 
-// Writers returns one publisher per stream and two writers per counter.
+// Writers returns one publisher per stream, two writers per counter, and the writer of the keys.
 func (l *load) Writers() []func(context.Context, <-chan struct{}) {
 	var all []func(context.Context, <-chan struct{})
 	for _, streamLoad := range l.streams {
@@ -120,14 +128,19 @@ func (l *load) Writers() []func(context.Context, <-chan struct{}) {
 	for _, writer := range l.writers {
 		all = append(all, writer.count)
 	}
+	if l.kinds != nil {
+		all = append(all, l.kinds.keys.write)
+	}
 	return all
 }
 
-// Watchers returns one consumer per stream, and the clients of the habits.
+// Watchers returns the readers of the streams, and the clients of the habits.
 func (l *load) Watchers() []func(context.Context) {
 	var all []func(context.Context)
 	for _, streamLoad := range l.streams {
-		all = append(all, streamLoad.consume)
+		for _, r := range streamLoad.readers {
+			all = append(all, r.consume)
+		}
 	}
 	if l.habits != nil {
 		all = append(all, l.habits.tasks()...)
@@ -170,6 +183,11 @@ func (l *load) SetUp(ctx context.Context) error {
 		}
 	}
 
+	if l.kinds != nil {
+		if err := l.kinds.setUp(ctx, l); err != nil {
+			return err
+		}
+	}
 	if l.habits != nil {
 		if err := l.habits.setUp(ctx); err != nil {
 			return err

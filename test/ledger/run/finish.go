@@ -112,11 +112,20 @@ func (f *Found) Problem(format string, args ...any) {
 func (f *Found) fill(report *ledger.Report) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	all := f.findings.Sorted()
-	for _, finding := range all {
-		report.Faults[finding.Kind] += finding.Count
+
+	type group struct {
+		kind   ledger.Kind
+		stream string
 	}
-	report.Findings = all[:min(len(all), ledger.MaxFindings)]
+	listed := map[group]int{}
+	for _, finding := range f.findings.Sorted() {
+		report.Faults[finding.Kind] += finding.Count
+		if g := (group{finding.Kind, finding.Stream}); listed[g] < ledger.MaxFindings {
+			listed[g]++
+			report.Findings = append(report.Findings, finding)
+		}
+	}
+
 	for i, count := range report.Harmless {
 		report.Harmless[i].Number = f.harmless[count.Name]
 	}

@@ -224,3 +224,22 @@ func TestUntilRetriesAllButTakenError(t *testing.T) {
 		t.Errorf("it waited for %q", waits)
 	}
 }
+
+func TestAFloodOfFindingsHidesNoOthers(t *testing.T) {
+	var found Found
+	for sequence := range uint64(2 * ledger.MaxFindings) {
+		found.Add(ledger.Finding{Kind: ledger.Repeated, Stream: "a", Sequence: sequence, Count: 1})
+	}
+	others := []ledger.Finding{
+		{Kind: ledger.Lost, Stream: "a", Sequence: 1000, Count: 1},
+		{Kind: ledger.Repeated, Stream: "b", Count: 1},
+	}
+	found.Add(others...)
+
+	report := ledger.Report{Faults: map[ledger.Kind]uint64{}}
+	found.fill(&report)
+
+	if diff := cmp.Diff(others, report.Findings[ledger.MaxFindings:]); diff != "" {
+		t.Errorf("findings after the flood (-want +got):\n%s", diff)
+	}
+}

@@ -58,6 +58,8 @@ func runNATS(ctx context.Context, args []string) error {
 	o.flags.IntVar(&config.Replicas, "replicas", 3, "replicas of each stream and of the bucket; 1 for a standalone server")
 	o.flags.DurationVar(&config.Duplicates, "duplicates", 0, "duplicate window; must outlast outages (default 5m)")
 	o.flags.IntVar(&config.Counters, "counters", 2, "number of key-value counters, each with two writers; 0 disables them")
+	o.flags.BoolVar(&config.AllKinds, "all-kinds", false,
+		"also verify a work queue, an Interest stream, a mirror, keys with history and a parked consumer")
 	o.flags.BoolVar(&config.Habits.Enabled, "habits", false, "also use and edit other streams, as real applications do")
 	o.flags.Uint64Var(&config.Habits.Seed, "seed", 1, "seed of the random edits of --habits")
 	o.flags.DurationVar(&config.Habits.Rest, "rest", time.Minute, "how long --habits leaves an edited stream alone")

@@ -69,7 +69,8 @@ func startServers(t *testing.T, n int, extra map[string]any) servers {
 		s := &server{binary: binary, name: fmt.Sprintf("n%d", i), client: free[3*i], monitor: free[3*i+1]}
 		config := map[string]any{
 			"server_name": s.name, "host": "127.0.0.1", "port": s.client, "http": fmt.Sprintf("127.0.0.1:%d", s.monitor),
-			"jetstream": map[string]any{"store_dir": filepath.Join(dir, s.name)},
+			// A NatsCluster flushes each write too. Otherwise a killed server can keep the values of a purged key.
+			"jetstream": map[string]any{"store_dir": filepath.Join(dir, s.name), "sync_interval": "always"},
 			// 30s is the minimum. With few clients, the server exits sooner.
 			"lame_duck_duration": "30s", "lame_duck_grace_period": "1s",
 		}
