@@ -24,7 +24,8 @@ func TestRolloutSurvivesNetworkPartition(t *testing.T) {
 
 	f.ExpectRolloutSurvives(framework.NodeFaults{
 		Waiting: cut(cluster.CutIn), Restarting: cut(cluster.CutBoth), Recover: f.Cluster.JoinNode,
-		// A leader that was cut off can refuse an update that its successor applies.
+		// A leader that was cut off can refuse an update that its successor applies. See
+		// TestReturningLeaderRefusesAnUpdateThatItsSuccessorApplies.
 		Tolerated: []ledger.Kind{ledger.Misreported},
 	})
 }
