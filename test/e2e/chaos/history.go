@@ -74,6 +74,15 @@ func (h *History) Mentions(pattern *regexp.Regexp) bool {
 	return slices.ContainsFunc(h.spans, func(s *span) bool { return pattern.MatchString(s.detail) })
 }
 
+// EndedBetween reports whether a fault of that kind ended between two elapsed times.
+func (h *History) EndedBetween(kind Kind, from, to time.Duration) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.ContainsFunc(h.spans, func(s *span) bool {
+		return s.lane == lane{Fault, string(kind)} && s.ended && from <= s.to && s.to <= to
+	})
+}
+
 // Begin records an event that lasts until end is called. Events with the same group and name share a row.
 func (h *History) Begin(group Group, name, detail string) (end func()) {
 	h.mu.Lock()

@@ -39,14 +39,15 @@ func natsSystem() system {
 		backupSource: "nats: [{connectionRef: {name: orders}}]",
 		pruned:       []string{"natscluster/demo", "natsstream/ledger-0", "natsuser/guest"},
 		conditions:   []string{natscluster.ConditionSettled},
-		fragile:      []string{store + "streams/ledger-*/msgs/*.blk", store + "_js_/*/snapshots/*"},
+		// A work queue keeps the bytes of consumed messages, whose damage no scan reports and no repair removes.
+		fragile: []string{store + "streams/ledger-[0-9]/msgs/*.blk", store + "_js_/*/snapshots/*"},
 		install: func(r *run) {
 			r.Must(r.Use(r.Context(),
 				r.operator.With("jetstream").With("auth", "auth.systemConnection="+r.Namespace+"/auth-controller")))
 		},
 		startLoad: func(r *run) *ledger.Client {
 			url := r.UpToDate(time.Minute).Status.Endpoints.Client
-			load, err := r.StartLedger(r.Context(), r.Namespace, url, "--rate=3", "--duplicates=3h",
+			load, err := r.StartLedger(r.Context(), r.Namespace, url, "--rate=3", "--duplicates=3h", "--all-kinds",
 				"--habits", "--mqtt=tcp://demo-mqtt:1883", fmt.Sprint("--seed=", tier.Seed()),
 				fmt.Sprint("--fragile=", !*faults))
 			r.Must(err)
@@ -56,6 +57,10 @@ func natsSystem() system {
 			r.UntilWritesProgress(r.load)
 			report := r.ExpectLoadIntact(r.load, ledger.Repeated, ledger.Misreported)
 			expectRepeated(r, report)
+			expectRefusals(r, report)
+			for _, kind := range ledger.OtherKinds {
+				r.history.Printf("checked %d %s", report.Whole.Count(kind), kind)
+			}
 			r.history.Printf("the clients made %d changes to streams and consumers", report.Whole.Count(ledger.Edits))
 			return report
 		},
@@ -79,6 +84,28 @@ func expectRepeated(r *run, report ledger.Report) {
 		if found.Kind == ledger.Repeated && !r.history.Mentions(warning) {
 			r.Errorf("no wait has warned of this: %v", found)
 		}
+	}
+}
+
+// expectRefusals accepts an update that was refused but applied only if a former leader had just returned.
+func expectRefusals(r *run, report ledger.Report) {
+	var explained uint64
+	for _, found := range report.Findings {
+		if found.Kind != ledger.Misreported {
+			continue
+		}
+
+		// The load generator runs on this machine, so it has the same clock.
+		if r.history.ExplainsRefusal(r.history.Elapsed() - time.Since(found.At)) {
+			explained++
+		} else {
+			r.history.Printf("no freeze or partition had just ended: %v", found)
+		}
+	}
+
+	r.history.Printf("%d updates were refused by a former leader, but applied", explained)
+	if all := report.Faults[ledger.Misreported]; all > explained {
+		r.Errorf("%d other updates were refused but applied", all-explained)
 	}
 }
 
