@@ -39,7 +39,8 @@
 // # Other kinds of data
 //
 // Config.AllKinds adds the following, each with one writer. None has an edit or a limit other than the bucket's
-// history, so every acknowledged write is accounted for. The records take about 200 bytes per message.
+// history, so every acknowledged write is accounted for. The records of a stream take a few hundred bytes per message,
+// and those of a key only its current history.
 //
 //   - <Name>-queue is a work queue with two subjects, and <Name>-interest an Interest stream. Each has a prompt
 //     consumer, and a lagging one that stays up to 500 messages behind until Finish. Every fault therefore meets stored

@@ -93,7 +93,8 @@ func (l *streamLoad) setUp(ctx context.Context) error {
 	}
 
 	for _, r := range l.readers {
-		if r.consumer, err = stream.CreateConsumer(ctx, r.config()); err != nil {
+		r.consumer, err = stream.CreateConsumer(ctx, r.config())
+		if err != nil {
 			return fmt.Errorf("create its consumer: %w", err)
 		}
 	}
