@@ -87,7 +87,7 @@ func TestLegalUseRaisesNoAlarm(t *testing.T) {
 		controllerOptions{scrubImage: "controller:1", automaticRecovery: true, resync: 5 * time.Second}, cluster)
 	judge := l.newJudge()
 	mqttURLs := strings.NewReplacer("nats://", "tcp://", ":4222", ":1883").Replace(l.clientURL(trio...))
-	load := l.startHabits(program, "--fragile", "--mqtt", mqttURLs)
+	load := l.startHabits(program, "--fragile", "--all-kinds", "--mqtt", mqttURLs)
 
 	watchUntil := func(what string, isDone func() bool) {
 		l.Eventually(func() bool {
