@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/catchup"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/reclaim"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
@@ -102,7 +103,6 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster
 	state := newReconciliation(r, cluster)
 	state.env.NATS.QueryTime = queryShares * share
 	state.env.NATS.ReloadTime = reloadShares * share
-	state.env.NATS.ConfirmTime = pdb.LagTolerance
 
 	stepsCtx, cancel := observe.WithTimeout(ctx, stepShares*share)
 	defer cancel()
@@ -119,6 +119,7 @@ func (r *Reconciler) Observer(cluster *v1beta1.NatsCluster) *observe.Observer {
 type clusterMemory struct {
 	uid      types.UID
 	budget   pdb.Debouncer
+	grace    status.Grace
 	damage   damage.Tracker
 	scans    verify.Memory
 	copies   catchup.Memory

@@ -7,13 +7,11 @@ import (
 	"sync"
 	"time"
 
-	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/transaction"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -34,9 +32,6 @@ type Observer struct {
 	Accounts SystemAccounts
 	// QueryTime limits each observation, and ReloadTime all reload requests together. Zero means no limit.
 	QueryTime, ReloadTime time.Duration
-	// ConfirmTime is how long an election or lag is observed again before it unsettles a cluster in its steady state.
-	// It is part of QueryTime.
-	ConfirmTime time.Duration
 
 	system  System  // nil until connected to the system account
 	refused bool    // whether a server refused the login of the last query
@@ -136,7 +131,7 @@ func (o *Observer) Check(ctx context.Context, servers Servers) settled.Verdict {
 	servers.FindCauses(ctx, o.Live)
 	var verdict settled.Verdict
 	err := o.Query(ctx, servers, func(ctx context.Context, api settled.MonitorAPI, targets []settled.Target) {
-		verdict = settled.Confirm(ctx, o.patience(servers), func() settled.Verdict { return o.check(ctx, api, targets) })
+		verdict = o.check(ctx, api, targets)
 	})
 	if err != nil {
 		return settled.NotObserved(err.Error())
@@ -153,18 +148,6 @@ func (o *Observer) Check(ctx context.Context, servers Servers) settled.Verdict {
 		return settled.NotObserved("the system user lacks permission: " + denied)
 	}
 	return verdict
-}
-
-// patience returns ConfirmTime if the cluster was Settled, and no Pod or operation gives a reason for a change. The
-// status stays until the next poll, and would otherwise turn a moment's lag into ten seconds of Degraded.
-func (o *Observer) patience(servers Servers) time.Duration {
-	status := o.Cluster.Status
-	wasSettled := apimeta.IsStatusConditionTrue(status.Conditions, v1beta1.ConditionSettled)
-	isOperating := status.Rollout != nil || status.Repair != nil || len(status.Removals) > 0
-	if !wasSettled || isOperating || !lists.All(servers.Running(), Server.IsServing) {
-		return 0
-	}
-	return o.ConfirmTime
 }
 
 func (o *Observer) check(ctx context.Context, api settled.MonitorAPI, targets []settled.Target) settled.Verdict {

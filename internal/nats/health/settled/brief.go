@@ -1,7 +1,6 @@
 package settled
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"time"
@@ -34,34 +33,9 @@ func pollLimit(o Observation, v Verdict) int {
 	return int(formingTime / pollInterval)
 }
 
-// confirmInterval is the pause between two checks of Confirm.
-const confirmInterval = time.Second
-
-// Confirm repeats a check for as long as it finds only elections and lag, until those have lasted for the patience. It
-// returns the last complete verdict. Unlike the polls of one check, the checks are not merged.
-func Confirm(ctx context.Context, patience time.Duration, check func() Verdict) Verdict {
-	verdict := check()
-	first := time.Now()
-	for verdict.hasOnlyElectionsOrLag() && verdict.Lasted < patience {
-		select {
-		case <-ctx.Done():
-			return verdict
-		case <-time.After(confirmInterval):
-		}
-
-		next := check()
-		if ctx.Err() != nil { // an interrupted check reports slow servers as silent
-			break
-		}
-		verdict = next
-		verdict.Lasted = time.Since(first)
-	}
-	return verdict
-}
-
-// hasOnlyElectionsOrLag reports whether some groups are unhealthy, although every server is online and passes its
+// HasOnlyElectionsOrLag reports whether some groups are unhealthy, although every server is online and passes its
 // health checks.
-func (v *Verdict) hasOnlyElectionsOrLag() bool {
+func (v *Verdict) HasOnlyElectionsOrLag() bool {
 	faulty := slices.Concat(v.Silent, v.Down, v.WriteFailed, v.Unchecked, v.OutsideMeta)
 	hasOfflineMember := func(g Unsettled) bool { return g.Reason == v1beta1.ReasonMembersOffline }
 	return len(v.Groups) > 0 && len(faulty) == 0 && !slices.ContainsFunc(v.Groups, hasOfflineMember)

@@ -1,10 +1,7 @@
 package settled
 
 import (
-	"context"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -68,71 +65,28 @@ func TestCheckWaitsLongerOnlyForNewGroups(t *testing.T) {
 	}
 }
 
-func TestConfirmRepeatsOnlyElectionsAndLag(t *testing.T) {
-	const patience = 3 * confirmInterval
+func TestAnyOtherFindingIsMoreThanElectionsOrLag(t *testing.T) {
 	with := func(reason string) []Unsettled { return []Unsettled{{Reason: reason}} }
 	lag := with(v1beta1.ReasonGroupsCatchingUp)
 	server := []string{"a"}
-	lagging := Verdict{Groups: lag}
-	electing := Verdict{Groups: with(v1beta1.ReasonGroupsLeaderless)}
 
 	for name, tc := range map[string]struct {
-		// first is the verdict of the first check, and later that of all others.
-		first, later Verdict
-		checks       int
+		verdict Verdict
+		want    bool
 	}{
-		"settled":                {first: Verdict{Settled: true}, checks: 1},
-		"not observed":           {first: NotObserved("no login"), checks: 1},
-		"brief lag":              {first: lagging, later: Verdict{Settled: true}, checks: 2},
-		"brief election":         {first: electing, later: Verdict{Settled: true}, checks: 2},
-		"lasting lag":            {first: lagging, later: lagging, checks: 4},
-		"server stops meanwhile": {first: lagging, later: Verdict{Groups: lag, Silent: server}, checks: 2},
-		"offline member":         {first: Verdict{Groups: with(v1beta1.ReasonMembersOffline)}, checks: 1},
-		"no JetStream":           {first: Verdict{Groups: lag, Down: server}, checks: 1},
-		"write error":            {first: Verdict{Groups: lag, WriteFailed: server}, checks: 1},
-		"unchecked server":       {first: Verdict{Groups: lag, Unchecked: server}, checks: 1},
-		"outside the meta group": {first: Verdict{Groups: lag, OutsideMeta: server}, checks: 1},
+		"lag":                    {verdict: Verdict{Groups: lag}, want: true},
+		"election":               {verdict: Verdict{Groups: with(v1beta1.ReasonGroupsLeaderless)}, want: true},
+		"settled":                {verdict: Verdict{Settled: true}},
+		"not observed":           {verdict: NotObserved("no login")},
+		"offline member":         {verdict: Verdict{Groups: with(v1beta1.ReasonMembersOffline)}},
+		"silent server":          {verdict: Verdict{Groups: lag, Silent: server}},
+		"no JetStream":           {verdict: Verdict{Groups: lag, Down: server}},
+		"write error":            {verdict: Verdict{Groups: lag, WriteFailed: server}},
+		"unchecked server":       {verdict: Verdict{Groups: lag, Unchecked: server}},
+		"outside the meta group": {verdict: Verdict{Groups: lag, OutsideMeta: server}},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			checks := 0
-			last := tc.first
-			got := Confirm(t.Context(), patience, func() Verdict {
-				checks++
-				if checks > 1 {
-					last = tc.later
-				}
-				return last
-			})
-
-			if checks != tc.checks {
-				t.Errorf("%s: checks = %d, want %d", name, checks, tc.checks)
-			}
-			if got.Settled != last.Settled {
-				t.Errorf("%s: Settled = %t, want that of the last check", name, got.Settled)
-			}
-			if want := time.Duration(tc.checks-1) * confirmInterval; got.Lasted != want {
-				t.Errorf("%s: Lasted = %s, want %s", name, got.Lasted, want)
-			}
-		})
-	}
-}
-
-func TestConfirmIgnoresAnInterruptedCheck(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*confirmInterval)
-		defer cancel()
-		start := time.Now()
-
-		got := Confirm(ctx, time.Minute, func() Verdict {
-			if time.Since(start) == 0 {
-				return Verdict{Groups: []Unsettled{{Reason: v1beta1.ReasonGroupsCatchingUp}}}
-			}
-			<-ctx.Done()
-			return Verdict{Silent: []string{"a"}}
-		})
-
-		if len(got.Groups) != 1 {
-			t.Errorf("Confirm() = %+v, want the lag of the first check", got)
+		if got := tc.verdict.HasOnlyElectionsOrLag(); got != tc.want {
+			t.Errorf("%s: HasOnlyElectionsOrLag() = %t, want %t", name, got, tc.want)
 		}
-	})
+	}
 }

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -64,8 +63,6 @@ type Verdict struct {
 	Replicas map[Group]replicas.Group
 	// Copies lists the stream replicas that lack messages of their leaders.
 	Copies Copies
-	// Lasted is the time from the first to the last check of Confirm.
-	Lasted time.Duration
 }
 
 // Unsettled describes an unhealthy Raft group.

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -54,7 +53,7 @@ func SyncBudget(
 	switch {
 	case cluster.Spec.PodDisruptionBudget.IsEnabled():
 		if known && result.Managed {
-			members := debounce(debouncer, snap, env.Clock.Now())
+			members := debouncer.Observe(budgetMembers(snap), env.Clock.Now())
 			result.ToleratesLag = slices.ContainsFunc(members, func(m pdb.Member) bool { return m.State == pdb.Lagging })
 			err = applyBudget(ctx, env, snap, live, members)
 		}
@@ -71,14 +70,6 @@ func SyncBudget(
 		return result, step.Fail(cluster, err)
 	}
 	return result, outcome.Continue()
-}
-
-// debounce returns the members with lasting lag changed to Impaired. The time in which the observation was repeated
-// counts as lag, so that repeating it does not delay the budget.
-func debounce(debouncer *pdb.Debouncer, snap observe.Snapshot, now time.Time) []pdb.Member {
-	members := budgetMembers(snap)
-	debouncer.Observe(members, now.Add(-snap.Settled.Lasted))
-	return debouncer.Observe(members, now)
 }
 
 // applyBudget writes the budget, and emits an event if its limit changes. live is empty if there is none.

@@ -2,7 +2,6 @@ package evictions
 
 import (
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -87,28 +86,6 @@ func TestOnlyAGroupWithoutAKnownFaultMayClearSoon(t *testing.T) {
 
 		if got := view.group(placed).MayClearSoon; got != tc.want {
 			t.Errorf("%s: MayClearSoon = %t, want %t", name, got, tc.want)
-		}
-	}
-}
-
-func TestRepeatedObservationsDoNotDelayTheBudget(t *testing.T) {
-	cluster := &v1beta1.NatsCluster{Spec: v1beta1.NatsClusterSpec{Replicas: 3}}
-	cluster.Name = "nats"
-	for lasted, want := range map[time.Duration]pdb.State{
-		pdb.LagTolerance - time.Second: pdb.Lagging,
-		pdb.LagTolerance:               pdb.Impaired,
-	} {
-		view := uncheckedView()
-		view.verdict.Unchecked = nil
-		snap := observe.Snapshot{Cluster: cluster, Servers: fact.Known(view.servers), Settled: view.verdict}
-		var debouncer pdb.Debouncer
-		start := time.Now()
-		debounce(&debouncer, snap, start)
-
-		snap.Settled.Groups = []settled.Unsettled{{Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"nats-0"}}}
-		snap.Settled.Lasted = lasted
-		if got := debounce(&debouncer, snap, start.Add(time.Minute))[0].State; got != want {
-			t.Errorf("after %s of lag: state = %v, want %v", lasted, got, want)
 		}
 	}
 }
