@@ -38,6 +38,8 @@ type Finding struct {
 	Kind Kind `json:"kind"`
 	// Stream is the name of the affected stream or bucket.
 	Stream string `json:"stream"`
+	// Consumer names the NATS consumer of a Repeated or Unseen finding.
+	Consumer string `json:"consumer,omitempty"`
 	// Sequence is the stream sequence of a message, or the write number of a key.
 	Sequence uint64 `json:"sequence,omitempty"`
 	// ID is the message's id, the counter and its writer, or the object's key.
@@ -58,17 +60,20 @@ type Findings struct {
 }
 
 type identity struct {
-	kind       Kind
-	stream, id string
-	sequence   uint64
+	kind                 Kind
+	stream, consumer, id string
+	sequence             uint64
 }
 
 // maxDetail limits the merged detail of one finding, in bytes.
 const maxDetail = 1024
 
-// Add records a finding. If one with the same kind, stream, sequence and ID exists, Add only appends the new detail.
+// Add records a finding. If one with the same kind, stream, consumer, sequence and ID exists, Add only appends the new
+// detail.
 func (f *Findings) Add(finding Finding) {
-	is := identity{kind: finding.Kind, stream: finding.Stream, id: finding.ID, sequence: finding.Sequence}
+	is := identity{
+		kind: finding.Kind, stream: finding.Stream, consumer: finding.Consumer, id: finding.ID, sequence: finding.Sequence,
+	}
 	at, known := f.index[is]
 	if !known {
 		if f.index == nil {

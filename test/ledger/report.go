@@ -24,7 +24,7 @@ type Report struct {
 	Checkpoint uint64 `json:"checkpoint,omitempty"`
 	// Faults has a count for every kind that the workload checks, including zeros.
 	Faults map[Kind]uint64 `json:"faults"`
-	// Findings lists individual faults, up to MaxFindings of each kind in each stream.
+	// Findings lists individual faults, up to MaxFindings of each kind in each stream or consumer.
 	Findings []Finding `json:"findings,omitempty"`
 	// Harmless counts observations that are not faults, such as redeliveries.
 	Harmless []Count `json:"harmless,omitempty"`
@@ -36,8 +36,8 @@ type Report struct {
 	Changes []Change `json:"changes,omitempty"`
 }
 
-// MaxFindings bounds Report.Findings for each kind and stream, so that a flood of tolerated findings hides no others.
-// Report.Faults counts all.
+// MaxFindings bounds Report.Findings for each kind, stream and consumer, so that a flood of tolerated findings hides no
+// others. Report.Faults counts all.
 const MaxFindings = 100
 
 // DownloadsRepeated names the counter of S3 downloads that were repeated because their body was interrupted. An

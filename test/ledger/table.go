@@ -71,7 +71,12 @@ func writeLines(w io.Writer, r Report) error {
 
 // String formats the finding as one line.
 func (f Finding) String() string {
-	line := fmt.Sprintf("%s: %s, sequence %d, id %s: %s", f.Kind, f.Stream, f.Sequence, f.ID, f.Detail)
+	place := f.Stream
+	if f.Consumer != "" {
+		place += ", consumer " + f.Consumer
+	}
+
+	line := fmt.Sprintf("%s: %s, sequence %d, id %s: %s", f.Kind, place, f.Sequence, f.ID, f.Detail)
 	if !f.At.IsZero() {
 		line += ", at " + f.At.UTC().Format(time.RFC3339Nano)
 	}

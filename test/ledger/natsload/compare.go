@@ -22,6 +22,8 @@ type Delivery struct {
 // History is everything known about one stream.
 type History struct {
 	Stream string
+	// Consumer is the one whose deliveries are in Delivered.
+	Consumer string
 	// RemovesConsumed is true for a work queue or an Interest stream, in which a delivered message need not stay.
 	RemovesConsumed bool
 	// Acknowledged are the messages with the sequence of their acknowledgement, in the order they were sent.
@@ -37,7 +39,7 @@ type History struct {
 // Compare checks the acknowledged messages against the stored and delivered ones. It returns the faults in sequence
 // order and the number of legitimate redeliveries.
 func Compare(h History) (faults []ledger.Finding, redelivered int) {
-	f := findings{stream: h.Stream}
+	f := findings{stream: h.Stream, consumer: h.Consumer}
 	seen, redelivered := f.checkDeliveries(h)
 
 	stored := f.checkCopies(h, h.Stored)
@@ -61,11 +63,17 @@ func Compare(h History) (faults []ledger.Finding, redelivered int) {
 
 type findings struct {
 	ledger.Findings
-	stream string
+	stream, consumer string
 }
 
+// add names the consumer only in a fault of its own. A fault of the stream then counts once, however many consumers
+// show it.
 func (f *findings) add(kind ledger.Kind, m Message, detail string) {
-	f.Add(ledger.Finding{Kind: kind, Stream: f.stream, Sequence: m.Sequence, ID: m.ID, Count: 1, Detail: detail})
+	finding := ledger.Finding{Kind: kind, Stream: f.stream, Sequence: m.Sequence, ID: m.ID, Count: 1, Detail: detail}
+	if kind == ledger.Repeated || kind == ledger.Unseen {
+		finding.Consumer = f.consumer
+	}
+	f.Add(finding)
 }
 
 // checkDeliveries reports invalid redeliveries, counts legitimate ones and returns the first delivery of each message.

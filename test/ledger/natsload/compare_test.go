@@ -333,3 +333,25 @@ func TestCompareTally(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAConsumersOwnFaultsCountForEachConsumer(t *testing.T) {
+	first, second, lost := Message{1, "a"}, Message{2, "b"}, Message{3, "c"}
+	var all ledger.Findings
+	for _, consumer := range []string{"prompt", "lagging"} {
+		faults, _ := Compare(History{
+			Stream: "s", Consumer: consumer, Acknowledged: []Message{first, second, lost}, Stored: []Message{first, second},
+			Delivered: []Delivery{{first, true}, {second, true}, {first, true}},
+		})
+		for _, fault := range faults {
+			all.Add(fault)
+		}
+	}
+
+	var got []string
+	for _, fault := range all.Sorted() {
+		got = append(got, string(fault.Kind)+"/"+fault.Consumer)
+	}
+	if want := []string{"repeated/prompt", "repeated/lagging", "lost/"}; !slices.Equal(got, want) {
+		t.Errorf("findings = %q, want %q", got, want)
+	}
+}

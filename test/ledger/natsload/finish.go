@@ -64,9 +64,9 @@ func (l *streamLoad) verify(ctx context.Context) {
 
 	for _, r := range l.readers {
 		faults, again := Compare(r.history(stored))
-		if len(l.readers) > 1 {
-			for i := range faults {
-				faults[i].Detail = "consumer " + r.name + ": " + faults[i].Detail
+		for i, fault := range faults {
+			if len(l.readers) > 1 && fault.Consumer == "" {
+				faults[i].Detail = "consumer " + r.name + ": " + fault.Detail
 			}
 		}
 		found.Add(faults...)

@@ -13,8 +13,11 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger/run"
 )
 
-// parkedAt is the last sequence that the parked consumer receives before the run.
-const parkedAt = 10
+const (
+	parkedName = "parked"
+	// parkedAt is the last sequence that the parked consumer receives before the run.
+	parkedAt = 10
+)
 
 // parked is a durable consumer that nothing reads between the set-up and Finish, so that no later acknowledgement can
 // restore its position. That position has gaps.
@@ -32,7 +35,7 @@ func isAckedBeforeParking(sequence uint64) bool { return sequence <= parkedAt &&
 // setUp publishes the first messages of the stream, and reads them. It continues where an earlier call has failed.
 func (p *parked) setUp(ctx context.Context) (err error) {
 	p.consumer, err = p.stream.js.CreateConsumer(ctx, p.stream.name, jetstream.ConsumerConfig{
-		Durable: "parked", AckPolicy: jetstream.AckExplicitPolicy, AckWait: redeliverAfter,
+		Durable: parkedName, AckPolicy: jetstream.AckExplicitPolicy, AckWait: redeliverAfter,
 	})
 	if err != nil {
 		return fmt.Errorf("create: %w", err)
@@ -110,13 +113,13 @@ func mayOwe(info *jetstream.ConsumerInfo) bool {
 // comparePosition checks what the parked consumer has delivered since it was resumed. acked has the stream's messages
 // up to the first one after parkedAt.
 func comparePosition(stream string, acked []Message, delivered map[Message]bool) []ledger.Finding {
-	f := findings{stream: stream}
+	f := findings{stream: stream, consumer: parkedName}
 	for _, m := range acked {
 		switch wasAcked := isAckedBeforeParking(m.Sequence); {
 		case wasAcked && delivered[m]:
-			f.add(ledger.Repeated, m, "consumer parked: delivered again, although it was acknowledged before the run")
+			f.add(ledger.Repeated, m, "delivered again, although it was acknowledged before the run")
 		case !wasAcked && !delivered[m]:
-			f.add(ledger.Unseen, m, "consumer parked: never acknowledged, and not delivered after the run")
+			f.add(ledger.Unseen, m, "never acknowledged, and not delivered after the run")
 		}
 	}
 	return f.Sorted()

@@ -209,6 +209,7 @@ func (r *reader) sawAll() bool {
 // history adds the deliveries to what the publisher knows. It leaves the other shares to their own readers.
 func (r *reader) history(stored []Message) History {
 	h := r.stream.history(stored)
+	h.Consumer = r.name
 	for _, m := range h.Acknowledged {
 		if !r.selects(m) {
 			h.Unresolved = append(h.Unresolved, m.ID)

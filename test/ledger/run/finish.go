@@ -114,13 +114,13 @@ func (f *Found) fill(report *ledger.Report) {
 	defer f.mu.Unlock()
 
 	type group struct {
-		kind   ledger.Kind
-		stream string
+		kind             ledger.Kind
+		stream, consumer string
 	}
 	listed := map[group]int{}
 	for _, finding := range f.findings.Sorted() {
 		report.Faults[finding.Kind] += finding.Count
-		if g := (group{finding.Kind, finding.Stream}); listed[g] < ledger.MaxFindings {
+		if g := (group{finding.Kind, finding.Stream, finding.Consumer}); listed[g] < ledger.MaxFindings {
 			listed[g]++
 			report.Findings = append(report.Findings, finding)
 		}

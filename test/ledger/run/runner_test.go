@@ -231,6 +231,7 @@ func TestAFloodOfFindingsHidesNoOthers(t *testing.T) {
 		found.Add(ledger.Finding{Kind: ledger.Repeated, Stream: "a", Sequence: sequence, Count: 1})
 	}
 	others := []ledger.Finding{
+		{Kind: ledger.Repeated, Stream: "a", Consumer: "other", Sequence: 2*ledger.MaxFindings - 1, Count: 1},
 		{Kind: ledger.Lost, Stream: "a", Sequence: 1000, Count: 1},
 		{Kind: ledger.Repeated, Stream: "b", Count: 1},
 	}

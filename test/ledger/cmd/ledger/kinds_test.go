@@ -126,7 +126,9 @@ func expectOnly(t *testing.T, report ledger.Report, want ...string) {
 	forms := map[string]bool{}
 	for _, f := range report.Findings {
 		form := fmt.Sprintf("%s in %s", f.Kind, f.Stream)
-		if consumer, _, _ := strings.Cut(f.Detail, ":"); strings.HasPrefix(consumer, "consumer ") {
+		if f.Consumer != "" {
+			form += ", consumer " + f.Consumer
+		} else if consumer, _, _ := strings.Cut(f.Detail, ":"); strings.HasPrefix(consumer, "consumer ") {
 			form += ", " + consumer
 		}
 		forms[form] = true
@@ -175,8 +177,8 @@ func TestAllKindsReportEachFault(t *testing.T) {
 		r.move("back-origin", "lagging", jetstream.DeliverAllPolicy)
 		awaitAcknowledged(t, r.client, 80)
 
-		expectOnly(t, finish(t, r.client),
-			"repeated in back-origin", "repeated in back-origin, consumer parked", "returned in KV_back-keys")
+		expectOnly(t, finish(t, r.client), "repeated in back-origin, consumer lagging",
+			"repeated in back-origin, consumer parked", "returned in KV_back-keys")
 	})
 
 	t.Run("consumers that skip, and a mirror that stops", func(t *testing.T) {
@@ -188,7 +190,7 @@ func TestAllKindsReportEachFault(t *testing.T) {
 		r.move("skip-interest", "lagging", jetstream.DeliverNewPolicy)
 
 		expectOnly(t, finish(t, r.client), "stale in skip-mirror", "lost in skip-interest, consumer lagging",
-			"unseen in skip-origin", "unseen in skip-origin, consumer parked")
+			"unseen in skip-origin, consumer lagging", "unseen in skip-origin, consumer parked")
 	})
 }
 
