@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"regexp"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -39,8 +38,9 @@ func natsSystem() system {
 		backupSource: "nats: [{connectionRef: {name: orders}}]",
 		pruned:       []string{"natscluster/demo", "natsstream/ledger-0", "natsuser/guest"},
 		conditions:   []string{natscluster.ConditionSettled},
-		// A work queue keeps the bytes of consumed messages, whose damage no scan reports and no repair removes.
-		fragile: []string{store + "streams/ledger-[0-9]/msgs/*.blk", store + "_js_/*/snapshots/*"},
+		// The pattern has the numbered streams, ledger-origin and ledger-mirror. A work queue or Interest stream keeps the
+		// bytes of consumed messages, whose damage no scan reports and no repair removes.
+		fragile: []string{store + "streams/ledger-[0-9om]*/msgs/*.blk", store + "_js_/*/snapshots/*"},
 		install: func(r *run) {
 			r.Must(r.Use(r.Context(),
 				r.operator.With("jetstream").With("auth", "auth.systemConnection="+r.Namespace+"/auth-controller")))
@@ -55,6 +55,7 @@ func natsSystem() system {
 		},
 		verifyLoad: func(r *run) ledger.Report {
 			r.UntilWritesProgress(r.load)
+			expectCountersRise(r)
 			report := r.ExpectLoadIntact(r.load, ledger.Repeated, ledger.Misreported)
 			expectRepeated(r, report)
 			expectRefusals(r, report)
@@ -75,13 +76,32 @@ func natsSystem() system {
 	}
 }
 
+// expectCountersRise covers the writes that belong to no listed stream: keys, counters and edits. A bucket that refuses
+// every write would otherwise pass, because it has lost none.
+func expectCountersRise(r *run) {
+	before, err := r.load.Report(r.Context())
+	r.Must(err)
+
+	err = framework.Until(r.Context(), 3*time.Minute, "every kind of write to succeed again",
+		func(ctx context.Context) (bool, string) {
+			now, err := r.load.Report(ctx)
+			if err != nil {
+				return false, err.Error()
+			}
+			stalled := StalledCounters(before.Whole, now.Whole)
+			return len(stalled) == 0, fmt.Sprintf("no more %q", stalled)
+		})
+	if err != nil {
+		r.Error(err) // the data is still verified
+	}
+}
+
 // expectRepeated accepts repeated deliveries only from a consumer that the status has warned of. The guarantees exclude
 // that defect of nats-server.
 func expectRepeated(r *run, report ledger.Report) {
 	r.history.Printf("%d deliveries repeated", report.Faults[ledger.Repeated])
 	for _, found := range report.Findings {
-		warning := regexp.MustCompile("/" + found.Stream + "/[^:]*:[^:]* can deliver messages a second time")
-		if found.Kind == ledger.Repeated && !r.history.Mentions(warning) {
+		if found.Kind == ledger.Repeated && !r.history.WarnsOfRepeats(found.Stream, found.Consumer) {
 			r.Errorf("no wait has warned of this: %v", found)
 		}
 	}
