@@ -86,9 +86,11 @@ func TestLegalUseRaisesNoAlarm(t *testing.T) {
 	l := startOnThreeNodes(t,
 		controllerOptions{scrubImage: "controller:1", automaticRecovery: true, resync: 5 * time.Second}, cluster)
 	judge := l.newJudge()
+	judge.CountsEpisodes = true
 	mqttURLs := strings.NewReplacer("nats://", "tcp://", ":4222", ":1883").Replace(l.clientURL(trio...))
-	load := l.startHabits(program, "--fragile", "--all-kinds", "--mqtt", mqttURLs)
+	load := l.startHabits(program, "--fragile", fmt.Sprint("--all-kinds=", tier.Full()), "--mqtt", mqttURLs)
 
+	pause := tier.Scale(3*time.Second, time.Second/2)
 	watchUntil := func(what string, isDone func() bool) {
 		l.Eventually(func() bool {
 			alarms, err := judge.Check(t.Context(), false)
@@ -97,7 +99,7 @@ func TestLegalUseRaisesNoAlarm(t *testing.T) {
 				t.Errorf("false alarm at %s: %s", time.Now().Format(time.TimeOnly), alarm)
 			}
 			return isDone()
-		}).WithTimeout(15*time.Minute).WithPolling(time.Second/2).Should(gomega.BeTrue(), what)
+		}).WithTimeout(15*time.Minute).WithPolling(pause).Should(gomega.BeTrue(), what)
 	}
 
 	// Each stage ends with a verification, during which the edits go on.
@@ -119,15 +121,20 @@ func TestLegalUseRaisesNoAlarm(t *testing.T) {
 
 	// A difference that the last of those edits has caused needs this long to be reported.
 	watchUntil("the streams rest", func() bool { return time.Since(editedAt) > 45*time.Second })
-	watchUntil("there are enough checks", func() bool { return judge.Samples >= falsealarm.SamplesPerObjection })
 
 	// The edits go on, and the condition is Unknown while one of them moves a stream.
 	watchUntil("the replicas agree", func() bool {
 		return condition(l.cluster("demo"), v1beta1.ConditionReplicasAgree).Status == metav1.ConditionTrue
 	})
 
-	t.Logf("%d edits; the status or check-node objected in %d of %d checks",
+	if tier.Full() { // the short run has too few checks for a rate
+		watchUntil("there are enough checks", func() bool { return judge.Samples >= falsealarm.SamplesPerObjection })
+		if err := judge.CheckRate(); err != nil {
+			t.Error(err)
+		}
+	}
+
+	t.Logf("%d edits; the status or check-node objected %d times in %d checks",
 		load.Count("edits"), judge.Objections, judge.Samples)
-	l.Expect(judge.CheckRate()).To(gomega.Succeed())
 	load.ExpectIntact()
 }

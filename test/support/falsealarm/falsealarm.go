@@ -67,6 +67,9 @@ type Judge struct {
 	Single *regexp.Regexp
 	// Logf receives the objections that have not outlasted the patience.
 	Logf func(format string, args ...any)
+	// CountsEpisodes makes consecutive objections count once. It is for checks that follow each other so closely that
+	// one brief state spans several.
+	CountsEpisodes bool
 
 	// Samples counts the checks without an operation, and Objections those in which the status or check-node objected.
 	Samples, Objections int
@@ -77,6 +80,8 @@ type Judge struct {
 	since map[Kind]time.Time
 	// generations has that of each budget, unless an operation ran during the last check.
 	generations map[string]int64
+	// hasObjected is true if the last check without an operation had an objection.
+	hasObjected bool
 	// turn selects the Node to check.
 	turn int
 }
@@ -212,11 +217,7 @@ func (j *Judge) checkIdle(ctx context.Context) ([]Alarm, error) {
 		return nil, err
 	}
 
-	j.Samples++
-	if unhealthy != "" || refusal != "" {
-		j.Objections++
-	}
-
+	j.addSample(unhealthy != "" || refusal != "")
 	for _, objection := range []Alarm{
 		{Kind: Unhealthy, Detail: unhealthy},
 		{Kind: UnsafeNode, Detail: refusal},
@@ -226,6 +227,15 @@ func (j *Judge) checkIdle(ctx context.Context) ([]Alarm, error) {
 		}
 	}
 	return alarms, nil
+}
+
+func (j *Judge) addSample(objects bool) {
+	j.Samples++
+	isCounted := j.CountsEpisodes && j.hasObjected
+	if objects && !isCounted {
+		j.Objections++
+	}
+	j.hasObjected = objects
 }
 
 // hasLasted reports whether objections of this kind have outlasted the patience. An empty detail ends them.

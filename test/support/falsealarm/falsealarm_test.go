@@ -101,3 +101,15 @@ func TestRateIsAtMostOneInAHundred(t *testing.T) {
 		}
 	}
 }
+
+func TestConsecutiveObjectionsCountOnceOnlyOnRequest(t *testing.T) {
+	for countsEpisodes, want := range map[bool]int{false: 4, true: 2} {
+		judge := &Judge{CountsEpisodes: countsEpisodes}
+		for _, objects := range []bool{true, true, true, false, true} {
+			judge.addSample(objects)
+		}
+		if judge.Objections != want || judge.Samples != 5 {
+			t.Errorf("CountsEpisodes %t: got %d of %d, want %d of 5", countsEpisodes, judge.Objections, judge.Samples, want)
+		}
+	}
+}
