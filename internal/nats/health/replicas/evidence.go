@@ -98,6 +98,7 @@ func (e Evidence) Lost(server string) (lost seqset.Set) {
 		lostByOther := e.lacking(other, r).Without(e.Scans[other.Server].Sequences.Held)
 		if len(lostByOther) > 0 {
 			lacking = lacking.Without(e.removableByLimits(r))
+			lacking = lacking.Without(e.overwrittenBy(r, lacking, lostByOther))
 		}
 		lost = lost.Union(lacking)
 	}
@@ -123,6 +124,28 @@ func (e Evidence) removableByLimits(r Replica) seqset.Set {
 		heldUntil = max(beforeFirst, former.Until)
 	}
 	return seqset.Between(1, trimmedUntil).Union(files.Held.Within(1, heldUntil))
+}
+
+// overwrittenBy returns those of the messages that r lacks whose absence its limit per subject explains, even without
+// their records. Each message that another replica has lost leaves room there for one older message of its subject.
+func (e Evidence) overwrittenBy(r Replica, lacking, lostByOther seqset.Set) seqset.Set {
+	lostByOther = lostByOther.Within(e.Group.Tolerance.Former.Until+1, math.MaxInt64) // an edit can explain the rest
+	if r.Rules.PerSubject == 0 || r.Rules.Transform || len(lostByOther) == 0 {
+		return nil
+	}
+
+	older := lacking.Within(1, lostByOther[0].First)
+	if older.Count() > lostByOther.Count() {
+		return nil
+	}
+	return older
+}
+
+// LacksOnlyRevived reports whether the server's replica lacks messages, but only those that another counts again
+// because of a loss of its own.
+func (e Evidence) LacksOnlyRevived(server string) bool {
+	missing := e.Missing(server).Count()
+	return missing > 0 && missing == e.Discards(server) && len(e.Lost(server)) == 0
 }
 
 // Discards returns the most messages that are lost if all replicas copy the server's.

@@ -114,6 +114,16 @@ func (t *Tracker) Resolve(id settled.Group, server string, result scrub.Surplus)
 	}
 }
 
+// IsRevived reports whether an examination has already cleared the server of lacking what a damaged peer stores. A
+// search of that peer cannot excuse an old value, because the peer has lost the message that replaced it.
+func IsRevived(snap observe.Snapshot, server, peer string, surplus scrub.Surplus) bool {
+	id := settled.Group{Account: surplus.Account, Stream: surplus.Name}
+	d := replicas.EntryOf(replicas.Entries(snap.Cluster.Status), id)
+	discards := replicas.ScanOf(d, server).Discards
+	isCounted := discards != nil && signed(surplus.Messages) <= *discards
+	return isCounted && slices.Contains(d.Intact, server) && slices.Contains(replicas.Faulty(d), peer)
+}
+
 // AddMissing returns the entries with a suspicion of the server, which lacks the surplus of another replica.
 func AddMissing(
 	snap observe.Snapshot, entries []v1beta1.DamagedStream, server string, lost scrub.Surplus, now time.Time,

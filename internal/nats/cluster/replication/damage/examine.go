@@ -220,7 +220,7 @@ func leftToCounts(d v1beta1.DamagedStream, e replicas.Evidence) []string {
 // describeMissing returns the damage of a replica whose files are valid, but lack messages that another has, or "".
 // Load can hide a missing file from a scan, so known damage stays while the replica may lack a message.
 func describeMissing(e replicas.Evidence, r replicas.Replica, known string) string {
-	if e.Discards(r.Server) == 0 {
+	if e.Discards(r.Server) == 0 || (r.State == replicas.Current && e.LacksOnlyRevived(r.Server)) {
 		return ""
 	}
 

@@ -2,6 +2,7 @@ package damage
 
 import (
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 
@@ -43,8 +44,15 @@ func TestMessagesThatALossRevivesAreNotLostElsewhere(t *testing.T) {
 		"values under a former history": {former: excuse.Former{PerSubject: 1, Until: 30}, removed: middle, want: onlyB},
 		"values after a former history": {former: excuse.Former{PerSubject: 1, Until: 29}, removed: middle, want: everyone},
 		"a gap before another edit":     {former: excuse.Former{Until: 30}, removed: middle, want: everyone},
-		"a lost block of a bucket":      {rules: bucket(1), removed: middle, isErased: true, want: everyone},
 		"a gap that no limit leaves":    {rules: replicas.Rules{MaxMessages: 90}, removed: middle, want: everyone},
+		"compacted values":              {rules: bucket(1), removed: middle, isErased: true, want: onlyB},
+		"values after the lost ones":    {rules: bucket(1), removed: seqset.Between(81, 90), isErased: true, want: everyone},
+		"more values than were lost after an edit": {
+			rules: bucket(1), former: excuse.Former{Until: 61}, removed: middle, isErased: true, want: everyone,
+		},
+		"values under a transform": {
+			rules: replicas.Rules{PerSubject: 1, Transform: true}, removed: middle, isErased: true, want: everyone,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := gomega.NewWithT(t)
@@ -62,6 +70,28 @@ func TestMessagesThatALossRevivesAreNotLostElsewhere(t *testing.T) {
 			g.Expect(replicas.ScanOf(d, "a").Discards).To(gomega.HaveValue(gomega.BeEquivalentTo(10)))
 		})
 	}
+}
+
+// The search of b's files has blamed a, because b lacks the overwrites that would excuse the old values.
+func TestExaminationClearsAReplicaThatLacksOnlyRevivedValues(t *testing.T) {
+	g := gomega.NewWithT(t)
+	all := seqset.Between(1, 100)
+	old := seqset.Between(21, 30)
+	intact := scrub.Sequences{Held: all.Without(old), Readable: all.Without(old)}
+	left := all.Without(seqset.Between(51, 60))
+	snap, scans := withFiles(bucket(1), excuse.Former{}, intact, scrub.Sequences{Held: left, Readable: left}, intact)
+	revived := scrub.Surplus{StreamID: scrub.StreamID{Name: "o"}, Messages: 10, Span: old[0], Sequences: old.String()}
+	g.Expect(IsRevived(snap, "a", "b", revived)).To(gomega.BeFalse())
+
+	d, _ := Conclude(snap, AddMissing(snap, nil, "a", revived, time.Time{})[0], scans)
+
+	g.Expect(d.Damaged).To(gomega.ConsistOf("b"))
+	snap.Cluster.Status.SuspectedStreams = []v1beta1.DamagedStream{d}
+	g.Expect(IsRevived(snap, "a", "b", revived)).To(gomega.BeTrue())
+	g.Expect(IsRevived(snap, "a", "c", revived)).To(gomega.BeFalse())
+	g.Expect(IsRevived(snap, "b", "a", revived)).To(gomega.BeFalse())
+	revived.Messages++
+	g.Expect(IsRevived(snap, "a", "b", revived)).To(gomega.BeFalse())
 }
 
 // A follower deletes what its leader has lost, and keeps the records, as it does for a limit.
