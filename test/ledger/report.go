@@ -36,6 +36,9 @@ type Report struct {
 	Changes []Change `json:"changes,omitempty"`
 }
 
+// Count returns the named counter of Harmless, or zero if it does not exist.
+func (r Report) Count(name string) uint64 { return Change{Counts: r.Harmless}.Count(name) }
+
 // MaxFindings bounds Report.Findings; Report.Faults counts all.
 const MaxFindings = 100
 
@@ -46,6 +49,9 @@ const DownloadsRepeated = "interrupted downloads repeated"
 // AbortedOverwrites names the counter of S3 reads and lists that missed an object or its data after an interrupted
 // overwrite. That is a known defect of Garage, which no operator can prevent.
 const AbortedOverwrites = "reads that missed an object or its data after an interrupted overwrite"
+
+// LostToOverwrites names the counter of the S3 objects that this defect has left missing or unreadable at the end.
+const LostToOverwrites = "objects lost to an interrupted overwrite"
 
 // Edits names the counter of the changes that the habits of the NATS workload have made to streams and consumers.
 const Edits = "edits"

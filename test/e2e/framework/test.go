@@ -165,9 +165,9 @@ func (f *Test) ExpectLoadIntact(load *ledger.Client, tolerated ...ledger.Kind) l
 			report.Faults[ledger.Doubled]+report.Faults[ledger.Repeated])
 	}
 
-	for _, count := range report.Harmless {
-		if count.Name == ledger.AbortedOverwrites && count.Number > 0 {
-			f.Logf("%s: %d", count.Name, count.Number)
+	for _, name := range []string{ledger.AbortedOverwrites, ledger.LostToOverwrites} {
+		if count := report.Count(name); count > 0 {
+			f.Logf("%s: %d", name, count)
 		}
 	}
 	return report

@@ -1,8 +1,11 @@
 package s3load
 
 import (
+	"context"
 	"errors"
 	"net"
+	"net/http/httptrace"
+	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -13,10 +16,23 @@ import (
 type attempts struct {
 	aws.RetryerV2
 	failed func(error)
-	// unanswered is called after each failed request that may still have been applied.
-	unanswered func()
+	// interrupted is called after each request that was sent completely, and was neither acknowledged nor refused.
+	interrupted func()
 	// doubtful is true if a failed request may still have been applied.
 	doubtful bool
+	// sent is true once the present request has been sent completely.
+	sent atomic.Bool
+}
+
+// trace returns the context for the requests.
+func (a *attempts) trace(ctx context.Context) context.Context {
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		WroteRequest: func(info httptrace.WroteRequestInfo) {
+			if info.Err == nil {
+				a.sent.Store(true)
+			}
+		},
+	})
 }
 
 // with installs the retryer for one operation.
@@ -30,9 +46,14 @@ func (a *attempts) IsErrorRetryable(err error) bool {
 }
 
 func (a *attempts) note(err error) {
-	if !refused(err) {
-		a.doubtful = true
-		a.unanswered()
+	wasSent := a.sent.Swap(false)
+	if refused(err) {
+		return
+	}
+
+	a.doubtful = true
+	if wasSent {
+		a.interrupted()
 	}
 }
 

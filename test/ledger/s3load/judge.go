@@ -11,7 +11,7 @@ type keyState struct {
 	// acked is the number of the last acknowledged write. last and deleted are the last write and the last deletion
 	// that were sent and not refused. Zero means none.
 	acked, last, deleted uint64
-	// interrupted is the last PUT of an object with blocks that had an unanswered attempt.
+	// interrupted is the last PUT of an object with blocks that failed after its whole body was sent.
 	interrupted uint64
 }
 
@@ -31,6 +31,11 @@ func mayBeDeleted(floor, ceiling keyState) bool {
 // mayBeAborted reports whether an interrupted overwrite may have deleted the object, which is a defect of Garage.
 func mayBeAborted(floor, ceiling keyState) bool {
 	return !mayBeDeleted(floor, ceiling) && ceiling.interrupted > floor.acked
+}
+
+// mayEndEarly reports whether such an overwrite may have deleted the blocks of an object that a replica has restored.
+func (p keyState) mayEndEarly(key string) bool {
+	return mayBeAborted(p, p) && shapeOf(key, p.acked).size >= inlineLimit
 }
 
 // sizes returns the valid listed sizes of a key after writing has stopped. It is empty if the key must not be listed.

@@ -49,7 +49,7 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 
 	terms := run.Terms{
 		Unit: "writes", Counts: []string{created, overwritten, deleted, inParts, readBack},
-		Harmless: []string{happened, didNot, readThrough, ledger.AbortedOverwrites},
+		Harmless: []string{happened, didNot, readThrough, ledger.AbortedOverwrites, ledger.LostToOverwrites},
 		Kinds: []ledger.Kind{
 			ledger.Lost, ledger.Stale, ledger.Corrupted, ledger.Returned, ledger.StillListed, ledger.Unreadable, ledger.Unlisted,
 			ledger.Doubled, ledger.Foreign,

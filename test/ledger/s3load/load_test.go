@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
@@ -272,6 +274,8 @@ type writeKind struct {
 	method   string
 	shape    func(shape) bool
 	deletion bool
+	// oldShape, if set, selects the object that it overwrites.
+	oldShape func(shape) bool
 }
 
 var writeKinds = map[string]writeKind{
@@ -311,7 +315,7 @@ func expectUnansweredWritesJudged(t *testing.T, s *service) {
 				report := l.compare(t)
 				expect(t, report, nil)
 
-				want := slices.Concat(c.counts, []ledger.Count{{Name: ledger.AbortedOverwrites}})
+				want := slices.Concat(c.counts, []ledger.Count{{Name: ledger.AbortedOverwrites}, {Name: ledger.LostToOverwrites}})
 				if diff := cmp.Diff(want, report.Harmless); diff != "" {
 					t.Errorf("outcomes (-want +got):\n%s", diff)
 				}
@@ -330,9 +334,12 @@ func expectUnansweredWritesJudged(t *testing.T, s *service) {
 
 func TestAbortedOverwriteIsCounted(t *testing.T) {
 	for name, c := range map[string]struct {
-		inline        bool
-		counted, lost uint64
-	}{"with blocks": {counted: 4}, "inline": {inline: true, lost: 1}} { // two members, each read and listed
+		inline               bool
+		reads, excused, lost uint64
+	}{
+		"with blocks": {reads: 4, excused: 1}, // two members, each read and listed
+		"inline":      {inline: true, lost: 1},
+	} {
 		t.Run(name, func(t *testing.T) {
 			s := inMemory(t)
 			l := s.load(t)
@@ -342,9 +349,38 @@ func TestAbortedOverwriteIsCounted(t *testing.T) {
 			s.remove(t, l.writeUnanswered(t, s, put, loseRequest).key)
 			report := l.compare(t)
 
-			want := ledger.Count{Name: ledger.AbortedOverwrites, Number: c.counted}
-			if !slices.Contains(report.Harmless, want) || report.Faults[ledger.Lost] != c.lost {
-				t.Errorf("counted %v and found %v, want %v and %d lost", report.Harmless, report.Findings, want, c.lost)
+			if report.Count(ledger.AbortedOverwrites) != c.reads || report.Count(ledger.LostToOverwrites) != c.excused {
+				t.Errorf("counted %v, want %d reads of %d objects", report.Harmless, c.reads, c.excused)
+			}
+			if report.Faults[ledger.Lost] != c.lost {
+				t.Errorf("found %v, want %d lost", report.Findings, c.lost)
+			}
+		})
+	}
+}
+
+func isPutWithBlocks(s shape) bool { return len(s.parts) == 0 && s.size >= inlineLimit }
+
+func TestOverwriteThatWasNotSentCompletelyExcusesNothing(t *testing.T) {
+	closed := httptest.NewServer(http.NotFoundHandler())
+	closed.Close()
+	for name, impair := range map[string]func(*s3.Options){
+		"no server until the deadline": ClientOptions("garage", nil, closed.URL),
+		"cut off": func(o *s3.Options) {
+			o.HTTPClient = truncatingClient{next: o.HTTPClient, limit: smallest}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := inMemory(t)
+			l := s.load(t)
+			o := l.keyBefore(t, isPutWithBlocks)
+			l.client = s3.New(l.client.Options(), impair)
+
+			l.writers[0].execute(shortContext(t), intent{object: o, name: overwritten})
+			s.remove(t, o.key)
+
+			if report := l.compare(t); report.Faults[ledger.Lost] != 1 {
+				t.Errorf("found %v and counted %v, want 1 lost", report.Findings, report.Harmless)
 			}
 		})
 	}
@@ -352,22 +388,25 @@ func TestAbortedOverwriteIsCounted(t *testing.T) {
 
 func TestOnlyAnAbortedOverwriteExcusesAnEarlyEnd(t *testing.T) {
 	for name, c := range map[string]struct {
-		inline, retried     bool
-		read                func(http.ResponseWriter, *http.Request, http.Handler) bool
-		counted, unreadable uint64
+		inline, wasInline, retried bool
+		read                       func(http.ResponseWriter, *http.Request, http.Handler) bool
+		excused, unreadable        uint64
 	}{
-		"with blocks":       {read: breakOff, counted: 1},
-		"inline":            {inline: true, read: breakOff, unreadable: 1},
-		"a retry succeeded": {retried: true, read: breakOff, unreadable: 1},
-		"another error":     {read: fail, unreadable: 1},
+		"with blocks":              {read: breakOff, excused: 1},
+		"inline":                   {inline: true, read: breakOff, unreadable: 1},
+		"the old object is inline": {wasInline: true, read: breakOff, unreadable: 1},
+		"a retry succeeded":        {retried: true, read: breakOff, unreadable: 1},
+		"another error":            {read: fail, unreadable: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := inMemory(t)
 			l := s.load(t)
 			l.key(t, 1) // shows that the member serves other keys
-			put := writeKind{method: http.MethodPut, shape: func(s shape) bool {
-				return len(s.parts) == 0 && s.size < inlineLimit == c.inline
-			}}
+			put := writeKind{
+				method:   http.MethodPut,
+				shape:    func(s shape) bool { return len(s.parts) == 0 && s.size < inlineLimit == c.inline },
+				oldShape: func(s shape) bool { return s.size < inlineLimit == c.wasInline },
+			}
 			o := l.writeUnanswered(t, s, put, loseRequest)
 			if c.retried {
 				s.put(t, o.key, content(o.key, o.keyState().last))
@@ -377,9 +416,8 @@ func TestOnlyAnAbortedOverwriteExcusesAnEarlyEnd(t *testing.T) {
 
 			report := l.compare(t)
 
-			want := ledger.Count{Name: ledger.AbortedOverwrites, Number: c.counted}
-			if !slices.Contains(report.Harmless, want) {
-				t.Errorf("counted %v, want %v", report.Harmless, want)
+			if report.Count(ledger.LostToOverwrites) != c.excused {
+				t.Errorf("counted %v, want %d excused", report.Harmless, c.excused)
 			}
 			if report.Faults[ledger.Unreadable] != c.unreadable {
 				t.Errorf("found %v, want %d unreadable", report.Findings, c.unreadable)
@@ -394,6 +432,12 @@ func (l *load) writeUnanswered(
 ) *object {
 	t.Helper()
 	o := l.keyBefore(t, write.shape)
+	for tries := 0; write.oldShape != nil && !write.oldShape(shapeOf(o.key, o.keyState().acked)); tries++ {
+		if tries == 100 {
+			t.Fatal("no key has both shapes")
+		}
+		o = l.keyBefore(t, write.shape)
+	}
 	before := o.keyState()
 
 	for _, m := range s.members {

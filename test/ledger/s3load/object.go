@@ -33,7 +33,7 @@ func (o *object) acknowledge(doubtful bool) {
 	o.frozen = doubtful
 }
 
-// interrupt records that an attempt of the write in flight was unanswered.
+// interrupt records that an attempt of the write in flight was sent completely, and then failed.
 func (o *object) interrupt() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

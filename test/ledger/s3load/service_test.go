@@ -258,8 +258,11 @@ func loseReply(_ http.ResponseWriter, r *http.Request, pass http.Handler) bool {
 	panic(http.ErrAbortHandler)
 }
 
-// loseRequest ends the connection.
-func loseRequest(http.ResponseWriter, *http.Request, http.Handler) bool { panic(http.ErrAbortHandler) }
+// loseRequest reads the request and ends the connection.
+func loseRequest(_ http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+	_, _ = io.Copy(io.Discard, r.Body)
+	panic(http.ErrAbortHandler)
+}
 
 // refuse responds with status 403.
 func refuse(w http.ResponseWriter, _ *http.Request, _ http.Handler) bool {

@@ -40,6 +40,8 @@ type verifier struct {
 	mu    sync.Mutex
 	seen  map[*object]uint64 // the write number that each completed read returned
 	wrong map[*object]bool   // whether that read had a fault
+	// excused is true for the objects that the member lacks after an interrupted overwrite.
+	excused map[*object]bool
 
 	noBucket bool // the member returned NoSuchBucket
 }
@@ -61,6 +63,7 @@ func (l *load) Compare(running context.Context) {
 	for _, m := range l.everyMember(ctx) {
 		verifiers = append(verifiers, &verifier{
 			member: m, objects: objects, seen: map[*object]uint64{}, wrong: map[*object]bool{},
+			excused: map[*object]bool{},
 		})
 	}
 	l.runner.Found.Harmless(readThrough, len(verifiers))
@@ -81,9 +84,13 @@ func each(verifiers []*verifier, do func(*verifier)) {
 }
 
 // resolve counts how many unanswered writes have been applied so far. A deletion counts as applied if the key is
-// missing.
+// missing. It also counts the objects that those writes have destroyed.
 func (l *load) resolve(objects []*object, verifiers []*verifier) {
 	for _, o := range objects {
+		if slices.ContainsFunc(verifiers, func(v *verifier) bool { return v.excused[o] }) {
+			l.runner.Found.Harmless(ledger.LostToOverwrites, 1)
+		}
+
 		history := o.keyState()
 		if history.last == history.acked {
 			continue
@@ -144,8 +151,8 @@ func (v *verifier) conclude(failed []failure) {
 			if !mayBeDeleted(history, history) {
 				v.found(ledger.Lost, f.key, history.acked, "no such bucket", time.Now())
 			}
-		case v.answered() && endedEarly && mayBeAborted(history, history):
-			v.load.runner.Found.Harmless(ledger.AbortedOverwrites, 1)
+		case v.answered() && endedEarly && history.mayEndEarly(f.key):
+			v.excuse(f.object)
 		case v.answered() && (broken || statusOf(f.err) != 0):
 			v.found(ledger.Unreadable, f.key, history.acked, fmt.Sprintf("%v; writes: %+v", f.err, history), time.Now())
 		default:
@@ -157,6 +164,12 @@ func (v *verifier) conclude(failed []failure) {
 		v.load.runner.Found.Problem("%d of %d keys could not be read through %s and are unverified: %v",
 			len(unknown), len(v.objects), v.name, unknown[0].err)
 	}
+}
+
+// excuse counts a final read or list that misses the object, or its data, after an interrupted overwrite.
+func (v *verifier) excuse(o *object) {
+	v.load.runner.Found.Harmless(ledger.AbortedOverwrites, 1)
+	v.excused[o] = true
 }
 
 // pass reads each key once and returns the failures.
@@ -175,6 +188,7 @@ func (v *verifier) pass(ctx context.Context, objects []*object) []failure {
 				} else {
 					v.seen[o] = a.sequence
 					v.wrong[o] = !right
+					v.excused[o] = a.absent && mayBeAborted(o.keyState(), o.keyState())
 				}
 				v.mu.Unlock()
 			}
@@ -246,7 +260,7 @@ func (v *verifier) compare(listed map[string][]int, begun time.Time) {
 		case len(sizes) == 0 && !mayBeAbsent(history, history):
 			v.found(ledger.Unlisted, o.key, history.acked, "not in the list", begun)
 		case len(sizes) == 0 && mayBeAborted(history, history):
-			v.load.runner.Found.Harmless(ledger.AbortedOverwrites, 1)
+			v.excuse(o)
 		case len(sizes) == 0:
 		case len(may) == 0:
 			v.found(ledger.StillListed, o.key, history.acked,

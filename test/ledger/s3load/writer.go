@@ -98,12 +98,12 @@ func (w *writer) create() intent {
 func (w *writer) execute(ctx context.Context, i intent) {
 	ctx, cancel := context.WithTimeout(ctx, WriteTimeout)
 	defer cancel()
-	tries := &attempts{RetryerV2: w.load.retryer, failed: w.Retried, unanswered: i.interrupt}
+	tries := &attempts{RetryerV2: w.load.retryer, failed: w.Retried, interrupted: i.interrupt}
 	begin := time.Now()
 
 	sequence := i.begin(i.deletion)
 	shape := shapeOf(i.key, sequence)
-	err := w.send(ctx, i, sequence, shape, tries)
+	err := w.send(tries.trace(ctx), i, sequence, shape, tries)
 	if err != nil {
 		tries.note(err)
 	}

@@ -87,5 +87,10 @@ func (s *summary) write(out io.Writer) error {
 		fmt.Fprintf(table, "%s\ta rolling restart and a power cut\t%d\t%d\n",
 			r.system, r.report.Acknowledged, r.report.Faults[ledger.Lost])
 	}
+	for _, r := range s.results {
+		if count := r.report.Count(ledger.LostToOverwrites); count > 0 {
+			fmt.Fprintf(table, "%s also has %d %s, which is a defect of Garage.\n", r.system, count, ledger.LostToOverwrites)
+		}
+	}
 	return table.Flush()
 }
