@@ -249,8 +249,9 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 		tolerance := replicas.Tolerances(status.ToleratedDifferences)[id]
 		l.Logf("%s: %d lost, tolerance %+v, damaged %v: %s", s, len(lost), tolerance, entry.Damaged, entry.Message)
 		for _, server := range entry.Damaged {
-			if server != s.victim { // it can have copied the loss
-				l.Logf("%s: the report also names %s, with %d lost", s, server, len(l.lostOn(server, s)))
+			if server != s.victim && l.isIntact(server, s) {
+				l.Errorf("%s: the report blames the intact replica on %s: %s", s, server, entry.Message)
+				l.logReplicas(s)
 			}
 		}
 
@@ -273,6 +274,20 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 
 	l.Logf("outcomes: %v", outcomes)
 	return outcomes
+}
+
+// isIntact reports whether a replica has every required message, and counts at least as many as the other one that kept
+// its blocks. It counts fewer if it has copied the loss, or has applied the edit later.
+func (l *disks) isIntact(server string, s *trial) bool {
+	hasMore := func(other string) bool { return other != s.victim && l.countOn(other, s) > l.countOn(server, s) }
+	others := lists.Filter(trio, func(other string) bool { return other != server })
+	return len(l.lostOn(server, s)) == 0 && !slices.ContainsFunc(others, hasMore)
+}
+
+func (l *disks) countOn(server string, s *trial) uint64 {
+	state, err := scrub.Query(l.Context(), "http://"+l.kubelet.Addr(server+"-0")+":8222")
+	l.Must(err)
+	return state.Streams[scrub.StreamID{Account: "$G", Name: s.name}].State.Messages
 }
 
 // expectLossesReportedAfterRestart follows the remedy for replicas that have stopped because a limit met the missing

@@ -95,10 +95,15 @@ func (e Evidence) Lost(server string) (lost seqset.Set) {
 	r := e.Group.On(server)
 	for _, other := range lists.Filter(e.Group.Replicas, e.isExact) {
 		lacking := e.lacking(r, other)
-		lostByOther := e.lacking(other, r).Without(e.Scans[other.Server].Sequences.Held)
+		surplus := e.lacking(other, r)
+		if r.mayBeRegrouped() && lacking.Count() <= surplus.Count() {
+			continue
+		}
+
+		lostByOther := surplus.Without(e.Scans[other.Server].Sequences.Held)
 		if len(lostByOther) > 0 {
 			lacking = lacking.Without(e.removableByLimits(r))
-			lacking = lacking.Without(e.overwrittenBy(r, lacking, lostByOther))
+			lacking = lacking.Without(e.displacedBy(r, lacking, lostByOther))
 		}
 		lost = lost.Union(lacking)
 	}
@@ -126,26 +131,40 @@ func (e Evidence) removableByLimits(r Replica) seqset.Set {
 	return seqset.Between(1, trimmedUntil).Union(files.Held.Within(1, heldUntil))
 }
 
-// overwrittenBy returns those of the messages that r lacks whose absence its limit per subject explains, even without
-// their records. Each message that another replica has lost leaves room there for one older message of its subject.
-func (e Evidence) overwrittenBy(r Replica, lacking, lostByOther seqset.Set) seqset.Set {
+// displacedBy returns those of the messages that r lacks whose absence its limits explain, even without their records.
+// Each message that another replica has lost leaves room there for one older message.
+func (e Evidence) displacedBy(r Replica, lacking, lostByOther seqset.Set) seqset.Set {
 	lostByOther = lostByOther.Within(e.Group.Tolerance.Former.Until+1, math.MaxInt64) // an edit can explain the rest
-	if r.Rules.PerSubject == 0 || r.Rules.Transform || len(lostByOther) == 0 {
+	if len(lostByOther) == 0 {
 		return nil
 	}
 
 	older := lacking.Within(1, lostByOther[0].First)
-	if older.Count() > lostByOther.Count() {
+	if r.Rules.PerSubject == 0 {
+		older = older.Within(1, excess(r.First.Max, 1))
+	}
+
+	// A stream can have been full although it is not now, because messages also expire or are acknowledged.
+	withOlder := r
+	withOlder.Messages.Max += older.Count()
+	withOlder.Bytes += older.Count() * r.Bytes / max(r.Messages.Max, 1)
+	isLimited := r.Rules.PerSubject > 0 || withOlder.IsFull()
+	if !isLimited || older.Count() > lostByOther.Count() {
 		return nil
 	}
 	return older
 }
 
+// mayBeRegrouped reports whether the replica can have replaced other messages than its peers, without any loss. Each
+// server applies a changed subject transform at its own moment.
+func (r Replica) mayBeRegrouped() bool { return r.Rules.Transform && r.Rules.PerSubject > 0 }
+
 // LacksOnlyRevived reports whether the server's replica lacks messages, but only those that another counts again
 // because of a loss of its own.
 func (e Evidence) LacksOnlyRevived(server string) bool {
 	missing := e.Missing(server).Count()
-	return missing > 0 && missing == e.Discards(server) && len(e.Lost(server)) == 0
+	isExplained := len(e.Lost(server)) == 0 && !e.Group.On(server).mayBeRegrouped()
+	return isExplained && missing > 0 && missing == e.Discards(server)
 }
 
 // Discards returns the most messages that are lost if all replicas copy the server's.

@@ -115,7 +115,7 @@ func (t *Tracker) Resolve(id settled.Group, server string, result scrub.Surplus)
 }
 
 // IsRevived reports whether an examination has already cleared the server of lacking what a damaged peer stores. A
-// search of that peer cannot excuse an old value, because the peer has lost the message that replaced it.
+// search of that peer cannot excuse an old message, because the peer has lost the one that displaced it.
 func IsRevived(snap observe.Snapshot, server, peer string, surplus scrub.Surplus) bool {
 	id := settled.Group{Account: surplus.Account, Stream: surplus.Name}
 	d := replicas.EntryOf(replicas.Entries(snap.Cluster.Status), id)

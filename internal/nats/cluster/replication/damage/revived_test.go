@@ -38,7 +38,10 @@ func TestMessagesThatALossRevivesAreNotLostElsewhere(t *testing.T) {
 			former: excuse.Former{First: 10}, removed: oldest, isErased: true, want: everyone,
 		},
 		"a lost first block": {
-			rules: replicas.Rules{MaxMessages: 91}, removed: oldest, isErased: true, want: everyone,
+			rules: replicas.Rules{MaxMessages: 101}, removed: oldest, isErased: true, want: everyone,
+		},
+		"the oldest of a stream that was full": {
+			rules: replicas.Rules{MaxMessages: 91}, removed: oldest, isErased: true, want: onlyB,
 		},
 		"overwritten values":            {rules: bucket(1), removed: middle, want: onlyB},
 		"values under a former history": {former: excuse.Former{PerSubject: 1, Until: 30}, removed: middle, want: onlyB},
@@ -50,8 +53,9 @@ func TestMessagesThatALossRevivesAreNotLostElsewhere(t *testing.T) {
 		"more values than were lost after an edit": {
 			rules: bucket(1), former: excuse.Former{Until: 61}, removed: middle, isErased: true, want: everyone,
 		},
-		"values under a transform": {
-			rules: replicas.Rules{PerSubject: 1, Transform: true}, removed: middle, isErased: true, want: everyone,
+		"later values under a transform": {
+			rules:   replicas.Rules{PerSubject: 1, Transform: true},
+			removed: seqset.Between(81, 90), isErased: true, want: onlyB,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -92,6 +96,24 @@ func TestExaminationClearsAReplicaThatLacksOnlyRevivedValues(t *testing.T) {
 	g.Expect(IsRevived(snap, "b", "a", revived)).To(gomega.BeFalse())
 	revived.Messages++
 	g.Expect(IsRevived(snap, "a", "b", revived)).To(gomega.BeFalse())
+}
+
+// The replicas on a and c have applied a transform at different moments, and so have replaced different values.
+func TestTransformBlamesNoReplicaAndClearsNone(t *testing.T) {
+	g := gomega.NewWithT(t)
+	without := func(first, last uint64) scrub.Sequences {
+		left := seqset.Between(1, 100).Without(seqset.Between(first, last))
+		return scrub.Sequences{Held: left, Readable: left}
+	}
+	rules := replicas.Rules{PerSubject: 1, Transform: true}
+	snap, scans := withFiles(rules, excuse.Former{}, without(81, 82), without(11, 70), without(91, 92))
+
+	d, _ := Conclude(snap, v1beta1.DamagedStream{GroupReference: orders}, scans)
+	g.Expect(d.Damaged).To(gomega.ConsistOf("b"))
+
+	lost := scrub.Surplus{StreamID: scrub.StreamID{Name: "o"}, Messages: 2, Sequences: "81-82"}
+	d, _ = Conclude(snap, AddMissing(snap, nil, "a", lost, time.Time{})[0], scans)
+	g.Expect(d.Damaged).To(gomega.ConsistOf("a", "b"))
 }
 
 // A follower deletes what its leader has lost, and keeps the records, as it does for a limit.
