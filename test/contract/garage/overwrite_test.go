@@ -29,6 +29,7 @@ func overwriteRows() []group {
 	return []group{{name: "overwrites", setup: setup{nodes: 3, laidOut: true}, rows: []row{
 		{name: "an interrupted one can delete the object", pitfalls: []int{30}, realOnly: true, run: interruptedOverwrite},
 		{name: "a node that missed it restores no data", pitfalls: []int{30}, realOnly: true, run: missedOverwrite},
+		{name: "one that fails with an error can too", pitfalls: []int{30}, realOnly: true, run: failedOverwrite},
 	}}}
 }
 
@@ -69,6 +70,36 @@ func missedOverwrite(l fixture) {
 			l.Errorf("node %d after the repeated overwrite: err = %v, want nil", i, err)
 		}
 	}
+}
+
+// failedOverwrite takes the quorum away once the new object's only block is stored. The client waits for the reply.
+func failedOverwrite(l fixture) {
+	const key = "o"
+	peers := []int{1, 2}
+	servers := l.cluster.(realCluster).Cluster
+	bucket := l.newBucket("failed")
+	must.Succeed(l, bucket.Put(l.Context(), servers[0], key, objectBody(twoBlocks, key, "old")))
+
+	end := make(chan struct{})
+	reply := make(chan error, 1)
+	block := append([]byte("new"), make([]byte, twoBlocks-len("new"))...)
+	go func() { reply <- bucket.PutUntil(l.Context(), servers[0], key, block, end) }()
+	l.wait(3 * time.Second)
+	for _, i := range peers {
+		must.Succeed(l, l.kill(i))
+	}
+	close(end)
+	if err := <-reply; err == nil || !strings.Contains(err.Error(), "503") {
+		l.Fatalf("err = %v, want status 503", err)
+	}
+
+	for _, i := range peers {
+		must.Succeed(l, l.start(i))
+	}
+	l.each("the object or its data is gone", l.all(), func(i int) bool {
+		_, err := bucket.Get(l.Context(), servers[i], key)
+		return errors.Is(err, io.ErrUnexpectedEOF) || (err != nil && strings.Contains(err.Error(), "NoSuchKey"))
+	})
 }
 
 // objectBody returns unique content of a little more than size bytes.

@@ -100,6 +100,27 @@ func (b Bucket) PutPartly(ctx context.Context, server *Server, key string, body 
 	return err
 }
 
+// PutUntil sends an object in chunks, and ends the request's body only when end is closed.
+func (b Bucket) PutUntil(ctx context.Context, server *Server, key string, body []byte, end <-chan struct{}) error {
+	rest, last := io.Pipe()
+	go func() {
+		select {
+		case <-end:
+		case <-ctx.Done():
+		}
+		_ = last.CloseWithError(ctx.Err())
+	}()
+
+	request, err := http.NewRequestWithContext(ctx, http.MethodPut, server.S3+"/"+b.Name+"/"+key,
+		io.MultiReader(bytes.NewReader(body), rest))
+	if err != nil {
+		return err
+	}
+	b.sign(request, body, time.Now().UTC())
+	_, err = send(request)
+	return err
+}
+
 // PutPart starts a multipart upload and sends its first part. The upload stays open.
 func (b Bucket) PutPart(ctx context.Context, server *Server, key string, body []byte) error {
 	text, err := b.do(ctx, server, http.MethodPost, key+"?uploads", nil)
