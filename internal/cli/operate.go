@@ -262,7 +262,7 @@ func (a *app) obtainConsent(
 		return nil, err
 	}
 
-	a.describe(request, steps)
+	Describe(a.printer, request, steps)
 	expected := request.Expected()
 	unaccepted := len(request.Loss) > 0 && !request.AcceptsLoss
 	switch {
@@ -295,10 +295,9 @@ func (a *app) obtainConsent(
 	return request, nil
 }
 
-// describe prints the consequences of a request. The loss comes last, directly above the prompt.
-func (a *app) describe(request *operate.Request, steps preview.Steps) {
+// Describe prints the consequences of a request. The loss comes last, directly above the prompt.
+func Describe(p *view.Printer, request *operate.Request, steps preview.Steps) {
 	c := request.Cluster
-	p := a.printer
 	p.Heading(fmt.Sprintf("%s in %s %s/%s", request.Title, c.Kind, c.Namespace, c.Name))
 	p.Field(view.Plain, string(c.Health), c.Summary)
 	for _, warning := range c.Warnings {

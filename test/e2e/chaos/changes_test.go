@@ -100,6 +100,7 @@ func (r *run) rotateCredentials() {
 // prune deletes the cluster and some of its resources. They return with the first sync after the step.
 func (r *run) prune(step Step) {
 	clear(r.replaced) // the requests are annotations, which the manifests do not have
+	r.harm.Secrets = []string{"guest"}
 	r.begin(&disturbance{Step: step}, Change, strings.Join(r.pruned, ", "))
 	r.noteRefusal(r.kubectl(append([]string{"delete", "--wait=false", "--ignore-not-found"}, r.pruned...)...))
 }

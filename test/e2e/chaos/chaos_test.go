@@ -24,6 +24,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/ledger"
+	"github.com/holdfast-dev/holdfast/test/support/harm"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -76,6 +77,8 @@ type system struct {
 	needsChoice string
 	// lacksCopy, if set, reports whether a damaged file was removed but has not been restored.
 	lacksCopy func(*run, flip) bool
+	// verifiesOnlyPresence is true if status.verification says nothing about the content of the files.
+	verifiesOnlyPresence bool
 
 	// install, if set, completes the installation once the namespace is known.
 	install   func(*run)
@@ -111,9 +114,10 @@ type run struct {
 	replaced map[types.UID]string
 	damages  int
 
-	// nodes are the Kubernetes nodes for the servers that have not been destroyed, and lost the members that have
-	// not recovered from that yet.
-	nodes, lost []string
+	// harm has what the faults have destroyed since the cluster last recovered.
+	harm harm.Record
+	// nodes are the Kubernetes nodes for the servers that have not been destroyed.
+	nodes []string
 	// lostPVC is on the destroyed node, and lostAt is when that happened.
 	lostPVC *corev1.PersistentVolumeClaim
 	lostAt  time.Time
@@ -121,7 +125,10 @@ type run struct {
 	erased    []string
 	flips     []flip
 	scannedAt time.Time
-	rescans   int
+	// hasCleanScan is true if the last scan began on a quiet cluster, and no step has followed it.
+	hasCleanScan bool
+	// unquietAt is the last time of a step, a disturbance or a problem, apart from flipped bits.
+	unquietAt time.Time
 	// single is the only fault since the cluster was healthy, while the policy must handle it. Otherwise it is "".
 	single Kind
 
@@ -180,6 +187,9 @@ func TestChaos(t *testing.T) {
 	guests.verify()
 	report := r.verifyLoad(r)
 	result = fmt.Sprintf("%d %s acknowledged, %d lost", report.Acknowledged, report.Unit, report.Faults[ledger.Lost])
+	if count := report.Count(ledger.LostToOverwrites); count > 0 {
+		result += fmt.Sprintf(", and %d %s", count, ledger.LostToOverwrites)
+	}
 	r.history.Printf("%s", result)
 }
 
@@ -329,6 +339,11 @@ func (r *run) disturb(steps []Step, length time.Duration) {
 		for len(r.steps) > 0 && r.steps[0].At <= r.history.Elapsed() {
 			step := r.steps[0]
 			r.steps = r.steps[1:]
+			r.hasCleanScan = false
+			if step.Kind != BitFlip {
+				r.unquietAt = time.Now()
+			}
+
 			if slices.Contains(Changes, step.Kind) {
 				r.change(step)
 			} else {
@@ -359,7 +374,7 @@ func (r *run) recoverAsUser() bool {
 		return false
 	}
 
-	r.lost = nil
+	r.harm = harm.Record{}
 	r.history.Printf("the cluster has recovered")
 	return true
 }
@@ -375,9 +390,13 @@ func (r *run) tend() []string {
 	r.expectRestarts(resources)
 	if len(r.active) == 0 {
 		r.followRemedies()
-		r.repeatScan()
 	}
-	return r.problems(resources)
+
+	problems := r.problems(resources)
+	if len(r.active)+len(problems) > 0 {
+		r.unquietAt = time.Now()
+	}
+	return append(problems, r.tendFlips(resources)...)
 }
 
 func (r *run) kubectl(args ...string) error {

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/test/cluster"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/support/harm"
 )
 
 // A disturbance is a fault or a prune that has not ended.
@@ -27,6 +28,8 @@ type disturbance struct {
 	Step
 	nodes []string
 	since time.Time
+	// frozen is the ID of the container that a freeze has stopped, if any.
+	frozen string
 	// undo may be nil.
 	undo   func() error
 	record func()
@@ -111,6 +114,8 @@ func (r *run) injectAt(step Step, pod *corev1.Pod) {
 		r.begin(d, Fault, detail)
 		if cluster.SignalContainer(pod, r.container, unix.SIGSTOP) == 0 {
 			r.history.Printf("%s was not running", pod.Name)
+		} else {
+			d.frozen = r.containerID(*pod)
 		}
 		d.undo = func() error {
 			cluster.SignalContainer(pod, r.container, unix.SIGCONT)
@@ -172,12 +177,23 @@ func (r *run) damage(step Step) {
 	r.damages++
 	r.Must(cluster.DamageFile(file, offset, 1))
 	r.history.Printf("inverted byte %d of %s", offset, file)
+	r.noteDamage(pvc, file)
 
 	if pattern == r.fragile[0] {
 		content, err := os.ReadFile(file)
 		r.Must(err)
 		r.expectRepair(pvc, file, content[:offset+1])
 	}
+}
+
+func (r *run) noteDamage(pvc *corev1.PersistentVolumeClaim, file string) {
+	r.harm.Files = append(r.harm.Files, harm.File{Member: memberOf(pvc), Path: file})
+}
+
+// memberOf returns the member of a PVC, whose name is VOLUME-MEMBER-0.
+func memberOf(pvc *corev1.PersistentVolumeClaim) string {
+	_, pod, _ := strings.Cut(pvc.Name, "-")
+	return strings.TrimSuffix(pod, "-0")
 }
 
 // victim returns the member with ordinal 1, and one of its PVCs. Every fault that destroys data hits that member,
@@ -253,10 +269,16 @@ func (r *run) postpone(step Step) {
 // noticedAfter is when an operator must know of an outage, even if it was about to act when that began.
 const noticedAfter = 15 * time.Second
 
-// cutsOffOneOf reports whether the fault has made one of the Pods unreachable for long enough to be noticed.
-func (d *disturbance) cutsOffOneOf(pods []corev1.Pod) bool {
-	hasServer := slices.ContainsFunc(pods, func(p corev1.Pod) bool { return slices.Contains(d.nodes, p.Spec.NodeName) })
-	return d.Kind != FullDisk && d.Kind != Freeze && hasServer && time.Since(d.since) > noticedAfter
+// cutsOffOneOf reports whether the fault has made one of the Pods unreachable for long enough to be noticed. A server
+// with a full disk still answers, and a freeze ends with its container.
+func (r *run) cutsOffOneOf(d *disturbance, pods []corev1.Pod) bool {
+	isCutOff := func(pod corev1.Pod) bool {
+		if d.Kind == Freeze {
+			return d.frozen != "" && r.containerID(pod) == d.frozen && pod.DeletionTimestamp == nil
+		}
+		return d.Kind != FullDisk && slices.Contains(d.nodes, pod.Spec.NodeName)
+	}
+	return slices.ContainsFunc(pods, isCutOff) && time.Since(d.since) > noticedAfter
 }
 
 // expectRestarts fails the run if a rollout has just stopped a ready member although another one is cut off.
@@ -269,7 +291,7 @@ func (r *run) expectRestarts(resources []resource) {
 		return
 	}
 
-	outage := lists.FirstOrZero(r.active, func(d *disturbance) bool { return d.cutsOffOneOf(pods) })
+	outage := lists.FirstOrZero(r.active, func(d *disturbance) bool { return r.cutsOffOneOf(d, pods) })
 	if outage == nil && r.awaitsReplacement() {
 		outage = &disturbance{Step: Step{Kind: NodeLoss}, nodes: []string{nodeOf(r.lostPVC)}}
 	}

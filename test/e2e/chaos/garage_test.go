@@ -49,6 +49,9 @@ func garageSystem() system {
 		hasDrains:    true,
 		needsChoice:  database,
 		lacksCopy:    lacksBlock,
+
+		verifiesOnlyPresence: true,
+
 		startLoad: func(r *run) *ledger.Client {
 			f := garageenv.Wrap(r.Test)
 			return f.StartLoad(f.Until(time.Minute, "ready", garageenv.Ready), "--rate=0.5", "--bound=20m", "--habits")

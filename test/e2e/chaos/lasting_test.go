@@ -19,12 +19,15 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/verification"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 )
 
 // A flip is a changed bit in a file.
 type flip struct {
-	pvc types.UID
+	pvc    types.UID
+	member string
+	at     time.Time
 	// file is the path on the host, and name the path within the volume.
 	file, name string
 	// offset is that of the changed byte, and window the content that ends with it.
@@ -55,6 +58,7 @@ func (r *run) flipBit(step Step) {
 	}
 	r.Must(err)
 
+	r.noteDamage(pvc, file)
 	f := r.expectRepair(pvc, file, start)
 	r.history.Begin(Fault, string(BitFlip), fmt.Sprintf("byte %d of %s%s", f.offset, pvc.Name, f.name))()
 	r.requestScan()
@@ -66,9 +70,10 @@ func (r *run) expectRepair(pvc *corev1.PersistentVolumeClaim, file string, start
 	window := bytes.Clone(start[max(len(start)-windowSize, 0):])
 	_, name, _ := strings.Cut(file, pvc.Spec.VolumeName)
 
-	f := flip{pvc: pvc.UID, file: file, name: name, offset: len(start) - 1, window: window}
+	f := flip{
+		pvc: pvc.UID, member: memberOf(pvc), at: time.Now(), file: file, name: name, offset: len(start) - 1, window: window,
+	}
 	r.flips = append(r.flips, f)
-	r.rescans = 0
 	return f
 }
 
@@ -94,8 +99,8 @@ func flipRandomBit(path string, random generator) ([]byte, error) {
 	return content[:offset+1], err
 }
 
-// remainingFlips returns the damaged files that have not been restored, on the volumes that the members use.
-func (r *run) remainingFlips() (files []string) {
+// remainingFlips returns those whose file has not been restored, on the volumes that the members use.
+func (r *run) remainingFlips() (remaining []flip) {
 	for _, f := range r.flips {
 		isRestored := !f.remains() && (r.lacksCopy == nil || !r.lacksCopy(r, f))
 		if isRestored {
@@ -105,33 +110,47 @@ func (r *run) remainingFlips() (files []string) {
 		pods, err := r.servers(r.Context())
 		r.Must(err)
 		if slices.ContainsFunc(pods, func(pod corev1.Pod) bool { return slices.Contains(r.pvcsOf(&pod), f.pvc) }) {
-			files = append(files, f.file)
+			remaining = append(remaining, f)
 		}
 	}
-	return files
+	return remaining
 }
 
-// requestScan stands in for the weekly verification of NATS, or the monthly scrub of Garage.
+// scanInterval is longer than a scan of all members takes.
+const scanInterval = 3 * time.Minute
+
+// requestScan stands in for the weekly verification of NATS, or the monthly scrub of Garage. It does nothing while the
+// previous scan may be running, because Garage would ignore the request.
 func (r *run) requestScan() {
+	if time.Since(r.scannedAt) < scanInterval {
+		return
+	}
+
 	r.scannedAt = time.Now()
+	r.hasCleanScan = r.isQuiet()
 	r.history.Printf("a scan is due")
 	r.noteRefusal(r.kubectl(r.scan()...))
 }
 
-const (
-	// scanInterval is longer than a scan of all members takes.
-	scanInterval = 3 * time.Minute
-	// maxRescans lets a run end whose scans do not find the bit.
-	maxRescans = 3
-)
+func (r *run) isQuiet() bool { return time.Since(r.unquietAt) > stableFor }
 
-// repeatScan starts another scan of an idle cluster with a changed bit, because a fault can spoil a scan.
-func (r *run) repeatScan() {
-	isDue := len(r.waits) == 0 && time.Since(r.scannedAt) > scanInterval && r.rescans < maxRescans
-	if isDue && len(r.remainingFlips()) > 0 {
-		r.rescans++
+// tendFlips returns a problem for each changed byte that remains. It gives them one scan of a quiet cluster, which must
+// find them all. The operator can refuse or postpone a scan during a fault or a change, so that one does not count.
+func (r *run) tendFlips(resources []resource) (problems []string) {
+	cluster := lists.FirstOrZero(resources, func(one resource) bool { return one.isCluster })
+	for _, f := range r.remainingFlips() {
+		problems = append(problems, "the damage is not repaired in "+f.file)
+		isVerified := verification.VerifiedAfter(cluster.Status.Verification, f.member, f.at)
+		if isVerified && !r.verifiesOnlyPresence {
+			r.Errorf("%s was verified, although byte %d of %s is damaged", f.member, f.offset, f.file)
+			r.flips = slices.DeleteFunc(r.flips, func(other flip) bool { return other.at.Equal(f.at) })
+		}
+	}
+
+	if len(problems) > 0 && !r.hasCleanScan && r.isQuiet() {
 		r.requestScan()
 	}
+	return problems
 }
 
 func (r *run) operators() []appsv1.Deployment {
@@ -171,7 +190,7 @@ func (r *run) destroyNode(step Step) {
 	r.Must(r.Cluster.DestroyNode(r.Context(), node))
 
 	r.nodes = slices.DeleteFunc(r.nodes, func(other string) bool { return other == node })
-	r.lost = append(r.lost, member)
+	r.harm.Lost = append(r.harm.Lost, member)
 	r.lostPVC = data
 	r.lostAt = time.Now()
 	r.replaced[data.UID] = member // its Pod looks ready until Kubernetes deletes it
@@ -197,7 +216,7 @@ func (r *run) reinstallNode(step Step) {
 	r.begin(&disturbance{Step: step, nodes: []string{node}, undo: start}, Fault, member+" on "+node)
 	r.Must(r.Cluster.EraseNode(r.Context(), node))
 
-	r.lost = append(r.lost, member)
+	r.harm.Lost = append(r.harm.Lost, member)
 	r.lostPVC = nil
 	r.flips = slices.DeleteFunc(r.flips, func(f flip) bool { return f.pvc == data.UID })
 }
@@ -233,7 +252,7 @@ func (r *run) hasOtherMember(node, member string) bool {
 
 // awaitsReplacement reports whether a member has lost its node for long enough to be noticed, and still has its PVC.
 func (r *run) awaitsReplacement() bool {
-	if len(r.lost) == 0 || r.lostPVC == nil || time.Since(r.lostAt) < noticedAfter {
+	if len(r.harm.Lost) == 0 || r.lostPVC == nil || time.Since(r.lostAt) < noticedAfter {
 		return false
 	}
 

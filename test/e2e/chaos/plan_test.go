@@ -50,6 +50,31 @@ func TestEveryRunHasTheLastingFaults(t *testing.T) {
 	}
 }
 
+// CONTRIBUTING.md names this run, because each further drain takes up to 25 minutes on unmodified Garage. The test
+// requests one replacement itself.
+func TestShortGarageRunHasOverlappingFaultsAndNoFurtherDrain(t *testing.T) {
+	const seed, length = 37, 6 * time.Minute
+	hasOverlap := false
+	var faultsEndAt time.Duration
+	for _, step := range Plan(seed, length) {
+		if slices.Contains(Faults, step.Kind) && step.Kind != OperatorCrash {
+			hasOverlap = hasOverlap || step.At < faultsEndAt
+			faultsEndAt = max(faultsEndAt, step.At+step.For)
+		}
+	}
+	if !hasOverlap {
+		t.Error("no faults overlap")
+	}
+
+	hasScaledUp := false
+	for _, step := range slices.Concat(Plan(seed, length), Finale(seed)) {
+		if step.Kind == Replace || (hasScaledUp && (step.Kind == Scale || step.Kind == Revert)) {
+			t.Errorf("the %s at %s can start a drain", step.Kind, step.At)
+		}
+		hasScaledUp = hasScaledUp || step.Kind == Scale
+	}
+}
+
 func TestEveryRunWithoutFaultsHasTheEssentialSteps(t *testing.T) {
 	for seed := range uint64(100) {
 		essential, further := Routine(seed)

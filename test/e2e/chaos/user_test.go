@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/support/harm"
 )
 
 const (
@@ -84,9 +85,6 @@ func (r *run) problems(resources []resource) (problems []string) {
 			problems = append(problems, operator.Name+" is not running")
 		}
 	}
-	for _, file := range r.remainingFlips() {
-		problems = append(problems, "the damage is not repaired in "+file)
-	}
 
 	pods, err := r.servers(r.Context())
 	r.Must(err)
@@ -140,7 +138,9 @@ type openWait struct {
 	seenAt, triedAt time.Time
 	tries           int
 	hasFailedRun    bool
-	end             func()
+	// hasRefused is true once the user has refused a loss.
+	hasRefused bool
+	end        func()
 }
 
 // trackWaits records the waits that have begun or ended. The next member's verification also counts as a change.
@@ -255,16 +255,15 @@ func (r *run) followRemedies() {
 			r.Errorf("a single %s needs the user despite the policy: %s", r.single, wait.Message(common.Waits{w.Wait}))
 		}
 
-		remedies := r.acceptable(w.Wait)
+		remedies := r.harm.Remedies(w.Wait)
 		if len(remedies) == 0 {
 			continue
 		}
 
 		remedy := remedies[w.tries%len(remedies)]
-		hesitates := remedy.Discards || w.tries > 0
+		hesitates := harm.AcceptsLoss(remedy) || w.tries > 0
 		if !hesitates || time.Since(cmp.Or(w.triedAt, w.seenAt)) > hesitation {
-			r.history.Begin(Remedy, w.Gate, remedy.Description+": "+strings.Join(remedy.Command, " "))()
-			r.noteRefusal(r.execute(remedy.Command[1:]))
+			r.try(w, remedy)
 			w.tries = w.tries + 1
 			w.triedAt = time.Now()
 			return
@@ -272,47 +271,51 @@ func (r *run) followRemedies() {
 	}
 }
 
-// acceptable returns the remedies that the user runs. Of those that can discard data, that is only the first, because
-// the others are alternatives to it. The user declares a member lost only if its disks were destroyed.
-func (r *run) acceptable(w common.Wait) (found []common.Remedy) {
-	discards := false
-	for _, remedy := range w.Remedies {
-		command := strings.Join(remedy.Command, " ")
-		isAboutLost := slices.ContainsFunc(r.lost, func(member string) bool {
-			return strings.Contains(command, member) || slices.Equal(w.Members, []string{member})
-		})
-		isTruthful := isAboutLost || !declaresLoss.MatchString(command)
-		if changesSomething.MatchString(command) && isTruthful && (!discards || !remedy.Discards) {
-			found = append(found, remedy)
-			discards = discards || remedy.Discards
-		}
+// try runs a remedy, or fails the run if the status or the plugin announces a loss that the test has not caused.
+func (r *run) try(w *openWait, remedy common.Remedy) {
+	refusal := r.harm.CheckRemedy(w.Wait, remedy)
+	if refusal == nil {
+		r.history.Begin(Remedy, w.Gate, remedy.Description+": "+strings.Join(remedy.Command, " "))()
+		refusal = r.execute(w.Wait, remedy)
 	}
-	return found
+
+	if refusal != nil && !w.hasRefused {
+		w.hasRefused = true
+		r.history.Printf("the user refuses %s: %v", strings.Join(remedy.Command, " "), refusal)
+		r.Errorf("the wait for %s asks for an unexpected loss: %v", w.Gate, refusal)
+	}
 }
 
-var (
-	changesSomething = regexp.MustCompile(
-		`^kubectl (annotate|label|patch|delete|exec|rollout|holdfast (repair|replace|restart|drain|verify)) `)
-	declaresLoss = regexp.MustCompile(
-		`--lost|accept-(server|data-volume)-loss|remove-lost-role|acknowledge-lost-source|allow-missing-data`)
-	acceptLoss = regexp.MustCompile(`--accept-loss \S+`)
-)
+var acceptLoss = regexp.MustCompile(`--accept-loss \S+`)
 
-// execute runs kubectl, and confirms what the plugin asks.
-func (r *run) execute(args []string) error {
-	ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
+// execute runs the command of a remedy. It returns an error only if the user refuses the plugin's prompt.
+func (r *run) execute(w common.Wait, remedy common.Remedy) (refusal error) {
+	ctx, cancel := context.WithTimeout(r.Context(), 2*time.Minute)
 	defer cancel()
-	if args[0] != "holdfast" {
-		_, err := r.Kubectl(ctx, args...)
-		return err
+	if remedy.Command[1] != "holdfast" {
+		_, err := r.Kubectl(ctx, remedy.Command[1:]...)
+		r.noteRefusal(err)
+		return nil
 	}
-	args = slices.Concat(args[1:], []string{"--yes", "--wait=false"})
-	out, err := r.plugin(ctx, args...).CombinedOutput()
-	if flag := acceptLoss.FindString(string(out)); err != nil && flag != "" {
-		out, err = r.plugin(ctx, append(args, strings.Fields(flag)...)...).CombinedOutput()
-	}
-	if err != nil {
-		return fmt.Errorf("%w: %s", err, out)
+
+	// Without an answer, the plugin only shows its prompt. Each further attempt gives the consent that it has asked for.
+	const attempts = 3
+	args := slices.Concat(remedy.Command[2:], []string{"--wait=false"})
+	for range attempts {
+		output, err := r.plugin(ctx, args...).CombinedOutput()
+		if refusal := r.harm.CheckPrompt(w, remedy, string(output)); refusal != nil || err == nil {
+			return refusal
+		}
+
+		switch flag := acceptLoss.FindString(string(output)); {
+		case strings.Contains(string(output), "in a script, use --yes"):
+			args = append(args, "--yes")
+		case flag != "":
+			args = append(args, strings.Fields(flag)...)
+		default:
+			r.noteRefusal(fmt.Errorf("%w: %s", err, output))
+			return nil
+		}
 	}
 	return nil
 }
