@@ -248,12 +248,7 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 		lost := l.lostOn(cmp.Or(s.victim, restartedServer), s)
 		tolerance := replicas.Tolerances(status.ToleratedDifferences)[id]
 		l.Logf("%s: %d lost, tolerance %+v, damaged %v: %s", s, len(lost), tolerance, entry.Damaged, entry.Message)
-		for _, server := range entry.Damaged {
-			if server != s.victim && l.isIntact(server, s) {
-				l.Errorf("%s: the report blames the intact replica on %s: %s", s, server, entry.Message)
-				l.logReplicas(s)
-			}
-		}
+		l.expectNoIntactReplicaBlamed(s, entry)
 
 		switch {
 		case s.victim == "" && (entry.ID != "" || len(lost) > 0):
@@ -274,6 +269,25 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 
 	l.Logf("outcomes: %v", outcomes)
 	return outcomes
+}
+
+// expectNoIntactReplicaBlamed judges the entry once it has been examined. The comparison of one server cannot tell its
+// own loss from the old messages that a peer's loss has revived.
+func (l *disks) expectNoIntactReplicaBlamed(s *trial, entry v1beta1.DamagedStream) {
+	isWronglyBlamed := func(server string) bool { return server != s.victim && l.isIntact(server, s) }
+	if entry.Examination == "" && slices.ContainsFunc(entry.Damaged, isWronglyBlamed) {
+		l.Logf("%s: waiting for the examination", s)
+		id := entry.GroupReference
+		l.until("demo", "examined", func(c *v1beta1.NatsCluster) bool {
+			entry = replicas.EntryOf(replicas.Entries(c.Status), id)
+			return entry.Examination != ""
+		})
+	}
+
+	if blamed := lists.Filter(entry.Damaged, isWronglyBlamed); len(blamed) > 0 {
+		l.Errorf("%s: the report blames the intact replica on %s: %+v", s, blamed, entry)
+		l.logReplicas(s)
+	}
 }
 
 // isIntact reports whether a replica has every required message, and counts at least as many as the other one that kept
