@@ -51,5 +51,10 @@ func (s *summary) write(out io.Writer) error {
 	for _, r := range s.results {
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d\n", r.system, r.wentThrough, r.report.Acknowledged, r.report.Faults[ledger.Lost])
 	}
+	for _, r := range s.results {
+		if count := r.report.Count(ledger.LostToOverwrites); count > 0 {
+			fmt.Fprintf(table, "%s also has %d %s, which is a defect of Garage.\n", r.system, count, ledger.LostToOverwrites)
+		}
+	}
 	return table.Flush()
 }
