@@ -146,9 +146,6 @@ func (c *Cluster) setNATSService(cluster *v1beta1.NatsCluster) {
 	if isSettled && c.Summary != "" && cluster.Spec.Gateway == nil {
 		c.Summary = data
 	}
-	if isSettled && slices.ContainsFunc(cluster.Status.Servers, isUnsettled) { // the condition outlasts brief lag
-		c.Summary = ""
-	}
 }
 
 // setNATSRoom says which writes the full servers refuse. The leader of a replicated stream steps down when it is full.

@@ -9,10 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -67,18 +64,6 @@ func (l *disks) startEndlessCopy() {
 	l.untilMeshed(trio...)
 	l.untilSteady("demo")
 	l.scaleOrders(3)
-}
-
-// The test ends the lag by deleting the stream, so that its length does not depend on the host's speed.
-func TestLagOfAFewSecondsKeepsAClusterSettled(t *testing.T) {
-	l := startDisksOnThreeNodes(t, 1500, &skippingClock{})
-	settled := func() metav1.ConditionStatus { return condition(l.cluster("demo"), v1beta1.ConditionSettled).Status }
-
-	l.startEndlessCopy()
-	l.Consistently(settled, 5*time.Second).Should(gomega.Equal(metav1.ConditionTrue))
-	l.use(func(js jetstream.JetStream) error { return js.DeleteStream(t.Context(), "orders") })
-
-	l.Consistently(settled, 2*pdb.LagTolerance).Should(gomega.Equal(metav1.ConditionTrue))
 }
 
 func TestStreamThatCannotCopyItsNewReplicasCausesObjections(t *testing.T) {

@@ -27,7 +27,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/catchup"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/reclaim"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
@@ -119,7 +118,6 @@ func (r *Reconciler) Observer(cluster *v1beta1.NatsCluster) *observe.Observer {
 type clusterMemory struct {
 	uid      types.UID
 	budget   pdb.Debouncer
-	grace    status.Grace
 	damage   damage.Tracker
 	scans    verify.Memory
 	copies   catchup.Memory

@@ -108,7 +108,6 @@ func (r *reconciliation) observeServers(ctx context.Context) {
 	r.snap = r.env.NATS.Snapshot(ctx, r.Client)
 	r.report.Servers = r.snap.Servers
 	r.report.Settled = r.snap.Settled
-	r.report.StaysSettled = !r.env.DryRun && r.memory.grace.Observe(r.snap, r.Clock.Now())
 	r.report.Stranded = r.snap.Stranded
 	r.report.DeadNodes = r.snap.Known().CheckNodesAlive(ctx, r.Live, r.Clock.Now())
 

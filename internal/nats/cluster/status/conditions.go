@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/common"
@@ -59,10 +58,7 @@ func fromWaits(kind string, value metav1.ConditionStatus, waits common.Waits) me
 
 func settledCondition(r Report) metav1.Condition {
 	value := metav1.ConditionFalse
-	previous := meta.FindStatusCondition(r.Cluster.Status.Conditions, v1beta1.ConditionSettled)
 	switch {
-	case r.StaysSettled && previous != nil:
-		return *previous
 	case !r.Settled.Known:
 		value = metav1.ConditionUnknown
 	case r.Settled.Settled && r.Cluster.Spec.JetStream == nil && len(r.missingRoutes()) > 0:

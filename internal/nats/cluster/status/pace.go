@@ -25,10 +25,8 @@ func (r Report) paced(poll time.Duration) time.Duration {
 	return max(poll, min(time.Duration(slowdown*float64(poll)), maxPacedPoll))
 }
 
-// isUrgent reports whether a later poll would delay a revocation, the disruption budget, or a report of lag or
-// damage.
+// isUrgent reports whether a later poll would delay a revocation, the disruption budget or a report of damage.
 func (r Report) isUrgent() bool {
 	revokes := r.Withdrawal.Open.Blocks() || len(r.Accounts.Pending) > 0
-	lags := r.ToleratesLag || r.StaysSettled
-	return revokes || lags || r.BudgetStale || r.Damage.Unconfirmed || r.Damage.Unmeasured
+	return revokes || r.BudgetStale || r.ToleratesLag || r.Damage.Unconfirmed || r.Damage.Unmeasured
 }

@@ -77,8 +77,6 @@ type Report struct {
 	Expansion storage.Expansion
 	// Settled is the cluster's Raft health.
 	Settled settled.Verdict
-	// StaysSettled is the result of Grace.Observe.
-	StaysSettled bool
 	// Damage lists the damaged replicas, and Repair is the result of the repair step. nil preserves status.repair.
 	Damage damage.Result
 	Repair *repair.Result
@@ -428,13 +426,11 @@ func (r Report) operationsPoll(resync time.Duration, now time.Time) time.Duratio
 	return cmp.Or(resync, step.WhenSettled)
 }
 
-// busy reports whether an operation is expected to advance, or a tolerance to end, within seconds.
+// busy reports whether an operation is expected to advance within seconds.
 func (r Report) busy(now time.Time) bool {
 	recent := func(since metav1.Time) bool { return now.Sub(since.Time) < fastPollWindow }
 	switch {
 	case r.Withdrawal.Open.Blocks() || len(r.Accounts.Pending) > 0:
-		return true
-	case r.StaysSettled || r.ToleratesLag:
 		return true
 	case r.Removal != nil:
 		active := observe.ActiveRemoval(r.Removal.Journal)

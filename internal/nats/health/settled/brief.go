@@ -33,14 +33,6 @@ func pollLimit(o Observation, v Verdict) int {
 	return int(formingTime / pollInterval)
 }
 
-// HasOnlyElectionsOrLag reports whether some groups are unhealthy, although every server is online and passes its
-// health checks.
-func (v *Verdict) HasOnlyElectionsOrLag() bool {
-	faulty := slices.Concat(v.Silent, v.Down, v.WriteFailed, v.Unchecked, v.OutsideMeta)
-	hasOfflineMember := func(g Unsettled) bool { return g.Reason == v1beta1.ReasonMembersOffline }
-	return len(v.Groups) > 0 && len(faulty) == 0 && !slices.ContainsFunc(v.Groups, hasOfflineMember)
-}
-
 // dropBriefProblems removes the streams and consumers from Groups that were healthy in the earlier poll, or did not
 // exist. They are being created or deleted, or are electing a leader. A lasting problem shows in the next check, like
 // one that begins just after this one.

@@ -64,29 +64,3 @@ func TestCheckWaitsLongerOnlyForNewGroups(t *testing.T) {
 		}
 	}
 }
-
-func TestAnyOtherFindingIsMoreThanElectionsOrLag(t *testing.T) {
-	with := func(reason string) []Unsettled { return []Unsettled{{Reason: reason}} }
-	lag := with(v1beta1.ReasonGroupsCatchingUp)
-	server := []string{"a"}
-
-	for name, tc := range map[string]struct {
-		verdict Verdict
-		want    bool
-	}{
-		"lag":                    {verdict: Verdict{Groups: lag}, want: true},
-		"election":               {verdict: Verdict{Groups: with(v1beta1.ReasonGroupsLeaderless)}, want: true},
-		"settled":                {verdict: Verdict{Settled: true}},
-		"not observed":           {verdict: NotObserved("no login")},
-		"offline member":         {verdict: Verdict{Groups: with(v1beta1.ReasonMembersOffline)}},
-		"silent server":          {verdict: Verdict{Groups: lag, Silent: server}},
-		"no JetStream":           {verdict: Verdict{Groups: lag, Down: server}},
-		"write error":            {verdict: Verdict{Groups: lag, WriteFailed: server}},
-		"unchecked server":       {verdict: Verdict{Groups: lag, Unchecked: server}},
-		"outside the meta group": {verdict: Verdict{Groups: lag, OutsideMeta: server}},
-	} {
-		if got := tc.verdict.HasOnlyElectionsOrLag(); got != tc.want {
-			t.Errorf("%s: HasOnlyElectionsOrLag() = %t, want %t", name, got, tc.want)
-		}
-	}
-}
