@@ -80,6 +80,7 @@ func (r peers) counts(name string, last uint64) (counts []uint64) {
 // The server loads the stream with its old settings, and copies the missed messages before it learns of the new ones.
 func TestReturningServerAppliesALimitPerSubjectThatWasLifted(t *testing.T) {
 	onEachVersion(t, func(t *testing.T) {
+		t.Helper()
 		g := gomega.NewWithT(t)
 		r := start(t, 3, 0)
 		js, edited := r.createStream(jetstream.StreamConfig{Name: "edited", MaxMsgsPerSubject: 3})
@@ -110,6 +111,7 @@ func TestReturningServerAppliesALimitPerSubjectThatWasLifted(t *testing.T) {
 
 func TestReturningServerAppliesAnAgeLimitThatWasLifted(t *testing.T) {
 	onEachVersion(t, func(t *testing.T) {
+		t.Helper()
 		const maxAge = 20 * time.Second // longer than an election
 		g := gomega.NewWithT(t)
 		r := start(t, 3, 0)
@@ -124,7 +126,7 @@ func TestReturningServerAppliesAnAgeLimitThatWasLifted(t *testing.T) {
 		away := r.servers[2]
 		must.Succeed(t, away.Stop())
 		r.liftLimits(js, sourced)
-		time.Sleep(time.Until(expiry))
+		g.Eventually(time.Now, 2*maxAge).Should(gomega.BeTemporally(">", expiry))
 		must.Succeed(t, away.Start())
 		r.wait("the server to be back", healthy)
 
@@ -136,6 +138,7 @@ func TestReturningServerAppliesAnAgeLimitThatWasLifted(t *testing.T) {
 // A limit deletes a message without a record, and the server recovers its messages under the new settings.
 func TestKilledServerRevivesWhatALiftedLimitHadRemoved(t *testing.T) {
 	onEachVersion(t, func(t *testing.T) {
+		t.Helper()
 		g := gomega.NewWithT(t)
 		r := startWith(t, 3, 0, func(config map[string]any) {
 			config["jetstream"].(map[string]any)["sync_interval"] = "always"
@@ -158,6 +161,7 @@ func TestKilledServerRevivesWhatALiftedLimitHadRemoved(t *testing.T) {
 
 func TestRestartAppliesTheAgeLimitToMessagesThatNeverExpire(t *testing.T) {
 	onEachVersion(t, func(t *testing.T) {
+		t.Helper()
 		g := gomega.NewWithT(t)
 		r := start(t, 1, 0)
 		markerTTLs := map[string]time.Duration{"plain": 0, "marked": time.Second}

@@ -76,7 +76,7 @@ func (a *archive) useApplications() {
 // list leaves out the objects and streams that change.
 func (a *archive) list() inventory.Inventory {
 	a.f.Helper()
-	found := a.f.inventoryOfNATS("demo")
+	found := a.f.inventoryOfNATS()
 	maps.Copy(found, a.f.inventoryOfGarage())
 	maps.DeleteFunc(found, func(path, _ string) bool {
 		isOtherStream := strings.Contains(path, "/stream/") && !strings.Contains(path, "/stream/ARCHIVE-")

@@ -9,9 +9,9 @@
 //	f.save("demo.yaml", "Before you begin") // the first YAML block under that heading
 //	f.follow("Before you begin")            // the commands under that heading
 //	// ... write data with f.connect, or with package clients ...
-//	before := f.inventoryOfNATS("demo")
+//	before := f.inventoryOfNATS()
 //	f.follow("Change the cluster", "Check the result")
-//	f.Expect(inventory.Diff(before, f.inventoryOfNATS("demo"))).To(gomega.BeEmpty())
+//	f.Expect(inventory.Diff(before, f.inventoryOfNATS())).To(gomega.BeEmpty())
 //
 // framework.Page.Commands describes how a page writes its commands. They run back to back, so a page must wait with
 // "kubectl wait" or with a plugin command that waits. A command with --watch never ends.
@@ -158,9 +158,10 @@ func (f *fixture) secret(name, key string) string {
 	return string(secret.Data[key])
 }
 
-// inventoryOfNATS lists the streams and consumers of the account that the options log in to.
-func (f *fixture) inventoryOfNATS(cluster string, options ...nats.Option) inventory.Inventory {
+// inventoryOfNATS lists the streams and consumers of the NatsCluster "demo", in the account that the options log in to.
+func (f *fixture) inventoryOfNATS(options ...nats.Option) inventory.Inventory {
 	f.Helper()
+	const cluster = "demo"
 	found := inventory.Inventory{}
 	f.Must(found.AddStreams(f.Context(), cluster, f.connect(cluster, options...)))
 	return found

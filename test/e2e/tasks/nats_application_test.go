@@ -30,7 +30,7 @@ func TestConnectAnApplicationToNATS(t *testing.T) {
 	f.Run("kubectl wait natsstream/orders --for=condition=Ready --timeout=5m")
 	neighbour := nats.UserCredentialBytes([]byte(f.secret("orders-admin-creds", "user.creds")))
 	must.Return(f.connect("demo", neighbour).Publish(f.Context(), "orders.new", []byte("order 1")))(f)
-	before := f.inventoryOfNATS("demo", neighbour)
+	before := f.inventoryOfNATS(neighbour)
 
 	f.save("billing.yaml", "Create the login, stream, consumer and bucket")
 	f.follow("Create the login, stream, consumer and bucket")
@@ -45,11 +45,11 @@ func TestConnectAnApplicationToNATS(t *testing.T) {
 	f.Expect(refusal).To(gomega.ContainSubstring(`Permissions Violation for Publish to "$JS.API.STREAM.PURGE.invoices"`))
 
 	f.expectBillingWorks()
-	f.Expect(inventory.Diff(before, f.inventoryOfNATS("demo", neighbour))).To(gomega.BeEmpty())
+	f.Expect(inventory.Diff(before, f.inventoryOfNATS(neighbour))).To(gomega.BeEmpty())
 
 	f.replace("NAMESPACE", "billing", "kubectl delete", "kubectl delete --timeout=5m")
 	f.follow("Clean up")
-	f.Expect(inventory.Diff(before, f.inventoryOfNATS("demo", neighbour))).To(gomega.BeEmpty())
+	f.Expect(inventory.Diff(before, f.inventoryOfNATS(neighbour))).To(gomega.BeEmpty())
 }
 
 // forwardClientPort is the reader's second terminal. It listens on an address of its own, which it gives to "nats".

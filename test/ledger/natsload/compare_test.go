@@ -335,7 +335,9 @@ func TestCompareTally(t *testing.T) {
 }
 
 func TestOnlyAConsumersOwnFaultsCountForEachConsumer(t *testing.T) {
-	first, second, lost := Message{1, "a"}, Message{2, "b"}, Message{3, "c"}
+	first := Message{1, "a"}
+	second := Message{2, "b"}
+	lost := Message{3, "c"}
 	var all ledger.Findings
 	for _, consumer := range []string{"prompt", "lagging"} {
 		faults, _ := Compare(History{

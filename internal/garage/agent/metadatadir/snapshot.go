@@ -56,8 +56,8 @@ func completeSnapshots(directory, engine string) (names []string, err error) {
 }
 
 // checkSnapshot returns the snapshot's format, or errIncomplete if it was interrupted or not flushed. Neither engine
-// has checksums for its rows. A snapshot from before a change of the engine is rejected too, because Garage would ignore
-// its file and start with an empty database.
+// has checksums for its rows. A snapshot from before a change of the engine is rejected too, because Garage would
+// ignore its file and start with an empty database.
 func checkSnapshot(directory, engine string) (format, error) {
 	for _, f := range formats {
 		if f.engine != engine {

@@ -134,7 +134,8 @@ func (in Input) whyNoSnapshotRoom(node observe.Node) string {
 	holders := slices.DeleteFunc(storageNodes(in.Snapshot), in.isDeferred)
 	database := contents.Metadata * uint64(render.Factor(in.Cluster)) / uint64(len(holders))
 	metadata := in.metadataVolume(node)
-	if usage, _ := metadata.space.Get(); metadata.dedicated {
+	if metadata.dedicated {
+		usage, _ := metadata.space.Get()
 		database = usage.Total - min(usage.Available, usage.Total)
 	}
 
