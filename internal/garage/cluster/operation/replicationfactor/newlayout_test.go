@@ -63,12 +63,17 @@ func TestNewNodesAreCheckedBeforeAnyNodeStops(t *testing.T) {
 			p.Info.Data = fact.Known(adminapi.Space{Available: available, Total: 900})
 		})
 	}
+	database := contents(0, 150)
+	requested := func(in *Input) { in.SnapshotRequested = map[string]bool{"a": true} }
 	twoZones := func(in *Input) { in.Cluster.Spec.Replication.ZoneRedundancyMinZones = 2 }
 	minHealthy := func(n int32) change {
 		return func(in *Input) { in.Cluster.Spec.LayoutManagement.MinNodesHealthy = &n }
 	}
 	silent := newNode(func(n *layout.Node) { n.View = fact.Fact[layout.View]{} })
 	alone := newNode(func(n *layout.Node) { n.View = fact.Known(layout.View{}) })
+	seesOnlyItself := newNode(func(n *layout.Node) {
+		n.View = fact.Known(layout.View{Status: adminapi.ClusterStatus{Nodes: []adminapi.NodeStatus{{ID: "b", Up: true}}}})
+	})
 	tooOld := reports(func(p *observe.Process) { p.Health.IsFrom20 = true })
 	older := newNodeReports(func(p *observe.Process) { p.Info.Version = adminapi.ParseVersion("2.4.1") })
 
@@ -76,21 +81,25 @@ func TestNewNodesAreCheckedBeforeAnyNodeStops(t *testing.T) {
 		change change
 		gate   string
 	}{
-		"ready":             {change: all()},
-		"no ID":             {change: newNode(func(n *layout.Node) { n.ID = "" }), gate: "RolesAssigned"},
-		"no response":       {change: silent, gate: "RolesAssigned"},
-		"not connected":     {change: alone, gate: "RolesAssigned"},
-		"identity conflict": {change: newNode(func(n *layout.Node) { n.Blocked = "duplicate" }), gate: "RolesAssigned"},
-		"small PVC":         {change: newNode(func(n *layout.Node) { n.Undersized = "small" }), gate: "RolesAssigned"},
-		"not deferred":      {change: func(in *Input) { in.Layout.Deferred = nil }, gate: "RolesAssigned"},
-		"another version":   {change: older, gate: "RolesAssigned"},
-		"Garage 2.0":        {change: tooOld, gate: "FactorSupported"},
-		"one zone":          {change: twoZones, gate: "EnoughNodes"},
-		"adds a zone":       {change: all(twoZones, newNode(func(n *layout.Node) { n.Role.Zone = "other" }))},
-		"enough healthy":    {change: minHealthy(3)},
-		"too few healthy":   {change: minHealthy(4), gate: "MinNodesHealthy"},
-		"data just fits":    {change: all(space(100, 900), newSpace(800))},
-		"data does not fit": {change: all(space(100, 900), newSpace(799)), gate: "EnoughSpace"},
+		"ready":                 {change: all()},
+		"no ID":                 {change: newNode(func(n *layout.Node) { n.ID = "" }), gate: "RolesAssigned"},
+		"no response":           {change: silent, gate: "RolesAssigned"},
+		"not connected":         {change: alone, gate: "RolesAssigned"},
+		"sees only itself":      {change: seesOnlyItself, gate: "RolesAssigned"},
+		"identity conflict":     {change: newNode(func(n *layout.Node) { n.Blocked = "duplicate" }), gate: "RolesAssigned"},
+		"small PVC":             {change: newNode(func(n *layout.Node) { n.Undersized = "small" }), gate: "RolesAssigned"},
+		"not deferred":          {change: func(in *Input) { in.Layout.Deferred = nil }, gate: "RolesAssigned"},
+		"another version":       {change: older, gate: "RolesAssigned"},
+		"Garage 2.0":            {change: tooOld, gate: "FactorSupported"},
+		"one zone":              {change: twoZones, gate: "EnoughNodes"},
+		"adds a zone":           {change: all(twoZones, newNode(func(n *layout.Node) { n.Role.Zone = "other" }))},
+		"enough healthy":        {change: minHealthy(3)},
+		"too few healthy":       {change: minHealthy(4), gate: "MinNodesHealthy"},
+		"data just fits":        {change: all(space(100, 900), newSpace(800))},
+		"data does not fit":     {change: all(space(100, 900), newSpace(799)), gate: "EnoughSpace"},
+		"snapshot just fits":    {change: all(database, space(150, 900), newSpace(800))},
+		"snapshot does not fit": {change: all(database, space(149, 900), newSpace(800)), gate: "EnoughSpace"},
+		"snapshot is written":   {change: all(database, requested, space(149, 900), newSpace(800))},
 	} {
 		plan := Decide(inputIn(v1beta2.FactorValidating, growing, c.change))
 
@@ -191,6 +200,9 @@ func TestNewNodesNeedRoomForDataAndMetadata(t *testing.T) {
 			StatefulSet: in.Rendered["a"].StatefulSet, PVCs: []render.PVC{{Name: in.Nodes[0].PVCs[0].Name, Data: true}},
 		}
 	}
+	besideData := func(in *Input) {
+		in.Rendered["a"] = render.Node{StatefulSet: in.Rendered["a"].StatefulSet, PVCs: []render.PVC{{Name: "data"}}}
+	}
 
 	for name, c := range map[string]struct {
 		change change
@@ -205,7 +217,11 @@ func TestNewNodesNeedRoomForDataAndMetadata(t *testing.T) {
 		"whole disk would fit": {change: shared(50)},
 		"nothing is known":     {change: all(), want: "the size of the data is unknown"},
 		"measured database":    {change: all(shared(51), contents(1, 1), ownMetadataPVC), want: "its metadata volume"},
-		"one PVC for both":     {change: all(shared(51), contents(1, 1), ownMetadataPVC, withData)},
+		"a PVC for each": {
+			change: all(shared(51), contents(1, 1), ownMetadataPVC, besideData),
+			want:   "its metadata volume",
+		},
+		"one PVC for both": {change: all(shared(51), contents(1, 1), ownMetadataPVC, withData)},
 	} {
 		record := Decide(inputIn(v1beta2.FactorValidating, growing, newDisks, c.change)).Record
 
