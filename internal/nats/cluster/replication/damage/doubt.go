@@ -120,9 +120,9 @@ func (t *Tracker) Resolve(id settled.Group, server string, result scrub.Surplus)
 	}
 }
 
-// IsRevived reports whether an examination has already cleared the server of lacking what a damaged peer stores. A
-// search of that peer cannot excuse an old message, because the peer has lost the one that displaced it.
-func IsRevived(snap observe.Snapshot, server, peer string, surplus scrub.Surplus) bool {
+// MayBeRevived reports whether an examination has already counted what the server lacks of a damaged peer, and has not
+// blamed the server. That proves nothing: the peer's loss may have revived old messages, or both may have lost some.
+func MayBeRevived(snap observe.Snapshot, server, peer string, surplus scrub.Surplus) bool {
 	id := settled.Group{Account: surplus.Account, Stream: surplus.Name}
 	d := replicas.EntryOf(replicas.Entries(snap.Cluster.Status), id)
 	discards := replicas.ScanOf(d, server).Discards

@@ -82,11 +82,23 @@ func CanConclude(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
 func Conclude(
 	snap observe.Snapshot, d v1beta1.DamagedStream, scans map[string]scrub.Stream,
 ) (v1beta1.DamagedStream, bool) {
-	g := snap.Settled.Replicas[d.GroupReference]
-	evidence := replicas.Evidence{Group: g, Scans: scans}
+	evidence := replicas.Evidence{Group: snap.Settled.Replicas[d.GroupReference], Scans: scans}
 	if d.Missing.Last > 0 {
 		evidence.Lacking = replicas.Faulty(d)
 	}
+
+	// The only intact replica becomes the leader and the source of a repair, so it gets no benefit of the doubt.
+	judged, remains := judge(snap, d, evidence)
+	if len(judged.Intact) == 1 && evidence.IsComplete() && evidence.IsUndecided(judged.Intact[0]) {
+		evidence.IsStrict = true
+		return judge(snap, d, evidence)
+	}
+	return judged, remains
+}
+
+// judge returns the entry that the evidence supports, and false if no damage remains.
+func judge(snap observe.Snapshot, d v1beta1.DamagedStream, evidence replicas.Evidence) (v1beta1.DamagedStream, bool) {
+	g := evidence.Group
 	previous := d
 	isClustered := len(snap.Known()) > 1 // a standalone server carries out no repair
 	d.Scans = limitRepeats(scanResults(d, evidence, isClustered), outdatedScans(snap, d), evidence)
