@@ -114,8 +114,10 @@ type run struct {
 	replaced map[types.UID]string
 	damages  int
 
-	// harm has what the faults have destroyed since the cluster last recovered.
+	// harm has what the faults have destroyed, until the cluster has recovered from it.
 	harm harm.Record
+	// damagedAt is when each of its files was last known to be damaged.
+	damagedAt map[string]time.Time
 	// nodes are the Kubernetes nodes for the servers that have not been destroyed.
 	nodes []string
 	// lostPVC is on the destroyed node, and lostAt is when that happened.
@@ -169,6 +171,7 @@ func TestChaos(t *testing.T) {
 	sys.operator = sys.operator.WithValues(fmt.Sprint("automaticRecovery.enabled=", *policy))
 	shard := &framework.Shard{Name: "chaos-" + name, Nodes: len(nodes) + 1, VolumeDisks: *faults}
 	r := &run{Test: shard.Start(t, sys.operator), system: sys, nodes: nodes, waits: map[waitKey]*openWait{}}
+	r.damagedAt = map[string]time.Time{}
 	r.setUp()
 
 	result := "the data was not verified"
@@ -396,7 +399,10 @@ func (r *run) tend() []string {
 	if len(r.active)+len(problems) > 0 {
 		r.unquietAt = time.Now()
 	}
-	return append(problems, r.tendFlips(resources)...)
+
+	problems = append(problems, r.tendFlips(resources)...)
+	r.forgetRepairedHarm()
+	return problems
 }
 
 func (r *run) kubectl(args ...string) error {

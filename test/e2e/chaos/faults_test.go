@@ -188,6 +188,18 @@ func (r *run) damage(step Step) {
 
 func (r *run) noteDamage(pvc *corev1.PersistentVolumeClaim, file string) {
 	r.harm.Files = append(r.harm.Files, harm.File{Member: memberOf(pvc), Path: file})
+	r.damagedAt[file] = time.Now()
+}
+
+// forgetRepairedHarm keeps an old fault from excusing a later loss. A changed byte also disappears when the server
+// drops its block, so a file stays for as long as the operator can take to report that, and until the repair has ended.
+func (r *run) forgetRepairedHarm() {
+	if !r.isQuiet() {
+		return
+	}
+
+	isRecent := func(file harm.File) bool { return time.Since(r.damagedAt[file.Path]) < scanInterval }
+	r.harm = harm.Record{Files: lists.Filter(r.harm.Files, isRecent)}
 }
 
 // memberOf returns the member of a PVC, whose name is VOLUME-MEMBER-0.

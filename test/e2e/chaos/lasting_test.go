@@ -139,6 +139,7 @@ func (r *run) isQuiet() bool { return time.Since(r.unquietAt) > stableFor }
 func (r *run) tendFlips(resources []resource) (problems []string) {
 	cluster := lists.FirstOrZero(resources, func(one resource) bool { return one.isCluster })
 	for _, f := range r.remainingFlips() {
+		r.damagedAt[f.file] = time.Now()
 		problems = append(problems, "the damage is not repaired in "+f.file)
 		isVerified := verification.VerifiedAfter(cluster.Status.Verification, f.member, f.at)
 		if isVerified && !r.verifiesOnlyPresence {

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
-// A Record has what the test has destroyed since the cluster was last healthy.
+// A Record has what the test has destroyed, until the cluster has recovered from it.
 type Record struct {
 	// Lost has the members whose disks were erased.
 	Lost []string
@@ -164,10 +164,11 @@ func (r Record) damagedObjects(w common.Wait, remedy common.Remedy) (patterns []
 	return patterns
 }
 
-// givesUpReplicaOf reports whether the wait blames the server, and the remedy replaces its replica with another's.
+// givesUpReplicaOf reports whether the remedy replaces the server's replica with another's. A choice must be for a wait
+// that blames no other server.
 func (r Record) givesUpReplicaOf(server string, w common.Wait, remedy common.Remedy) bool {
 	if kept := keeps.FindStringSubmatch(commandOf(remedy)); kept != nil {
-		return slices.Contains(w.Members, server) && kept[1] != server && !slices.Contains(r.Lost, kept[1])
+		return slices.Equal(w.Members, []string{server}) && kept[1] != server && !slices.Contains(r.Lost, kept[1])
 	}
 	repaired := repairs.FindStringSubmatch(commandOf(remedy))
 	return repaired != nil && repaired[1] == server

@@ -90,6 +90,7 @@ var (
 	otherStream      = differing("ledger-20", victim, bystanders)
 	onlyVictimIntact = differing("ledger-2", bystanders, victim)
 	noneIntact       = differing("ledger-2", []string{"demo-1", "demo-2"}, nil)
+	twoDiffer        = differing("ledger-2", []string{"demo-0", "demo-1"}, []string{"demo-2"})
 	bystanderDiffers = differing("ledger-2", []string{"demo-2"}, []string{"demo-0", "demo-1"})
 )
 
@@ -164,7 +165,8 @@ func TestUserAcceptsOnlyTheLossesThatTheTestHasCaused(t *testing.T) {
 		"a difference after an erased disk":  {erased, damageWait(victimDiffers), "FAIL"},
 		"a difference in another stream":     {flipped, damageWait(otherStream), "FAIL"},
 		"only the damaged one looks intact":  {flipped, damageWait(onlyVictimIntact), "FAIL"},
-		"the damaged replica is not kept":    {flipped, damageWait(noneIntact), "1a2b3c4d:demo-2"},
+		"a second server is blamed":          {flipped, damageWait(twoDiffer), "FAIL"},
+		"no replica is intact":               {flipped, damageWait(noneIntact), "FAIL"},
 		"damaged Raft state":                 {damagedRaft, damageWait(otherStream), "1a2b3c4d:demo-0"},
 		"damaged Raft state, another server": {damagedRaft, damageWait(bystanderDiffers), "FAIL"},
 		"a difference on another server":     {flipped, damageWait(bystanderDiffers), "FAIL"},
