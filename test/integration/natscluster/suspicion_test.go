@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
@@ -219,6 +220,15 @@ func TestMessagesThatACrashRevivesAreNoDamageOfTheOtherReplicas(t *testing.T) {
 	config.MaxMsgsPerSubject = -1
 	l.ok(js.UpdateStream(t.Context(), config))
 	l.Must(realnats.Publish(t.Context(), js, "latest.c", 1, 10))
+	stream, err := js.Stream(t.Context(), config.Name)
+	l.Must(err)
+	l.Eventually(func(g gomega.Gomega) {
+		state, err := scrub.Query(t.Context(), "http://"+l.kubelet.Addr("demo-2-0")+":8222")
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		g.Expect(state.Streams[scrub.StreamID{Account: "$G", Name: config.Name}]).To(gomega.And(
+			gomega.HaveField("Config.MaxMsgsPer", gomega.BeNumerically("<=", 0)),
+			gomega.HaveField("State.LastSeq", stream.CachedInfo().State.LastSeq)))
+	}).Should(gomega.Succeed())
 
 	from := l.mark()
 	l.kubelet.Kill("demo-2-0")
