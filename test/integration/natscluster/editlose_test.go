@@ -20,6 +20,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -284,10 +285,30 @@ func (l *disks) expectNoIntactReplicaBlamed(s *trial, entry v1beta1.DamagedStrea
 		})
 	}
 
-	if blamed := lists.Filter(entry.Damaged, isWronglyBlamed); len(blamed) > 0 {
+	blamed := lists.Filter(entry.Damaged, isWronglyBlamed)
+	switch {
+	case len(blamed) == 0:
+	case l.isUndecidable(s, entry, blamed):
+		l.Logf("%s: no replica is known to be intact: %+v", s, entry)
+	default:
 		l.Errorf("%s: the report blames the intact replica on %s: %+v", s, blamed, entry)
 		l.logReplicas(s)
 	}
+}
+
+// isUndecidable reports whether the entry rightly calls no replica intact. Each lacks messages of another, and the only
+// candidate is the last intact one under a limit, or the victim with the most messages under a transform.
+func (l *disks) isUndecidable(s *trial, entry v1beta1.DamagedStream, blamed []string) bool {
+	lacksMessages := func(server string) bool { return ptr.Deref(replicas.ScanOf(entry, server).Discards, 0) > 0 }
+	if s.victim == "" || len(entry.Intact) > 0 || !lists.All(trio, lacksMessages) {
+		return false
+	}
+
+	if len(blamed) == 1 {
+		return s.after.MaxMsgsPerSubject > 0 || s.after.MaxMsgs > 0 || s.after.MaxBytes > 0
+	}
+	mayBeRegrouped := s.after.SubjectTransform != nil && s.after.MaxMsgsPerSubject > 0
+	return mayBeRegrouped && l.countOn(s.victim, s) > l.countOn(blamed[0], s)
 }
 
 // isIntact reports whether a replica has every required message, and counts at least as many as the other one that kept
