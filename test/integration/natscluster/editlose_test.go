@@ -219,7 +219,13 @@ func TestEditAndLose(t *testing.T) {
 			stopped := lists.Filter(trials[:lossyTrials], l.hasWriteError)
 			running := lists.Filter(trials, func(s *trial) bool { return !slices.Contains(stopped, s) })
 			l.Expect(l.expectLossesReported(running, status)).To(gomega.HaveKey("reported"))
+			unexamined := l.judgeExamined(running, status)
 			l.expectLossesReportedAfterRestart(stopped)
+
+			// No replica is examined on a server with a write error, so these had to wait for its restart.
+			for _, s := range slices.Concat(unexamined, stopped) {
+				l.expectNoIntactReplicaBlamed(s, s.entryIn(l.cluster("demo").Status))
+			}
 
 			t.Log("The idle streams without a loss are all compared.")
 			for _, s := range trials[:lossyTrials] {
@@ -245,11 +251,10 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 	outcomes := map[string]int{}
 	for _, s := range trials {
 		id := v1beta1.GroupReference{Account: "$G", Stream: s.name}
-		entry := replicas.EntryOf(replicas.Entries(status), id)
+		entry := s.entryIn(status)
 		lost := l.lostOn(cmp.Or(s.victim, restartedServer), s)
 		tolerance := replicas.Tolerances(status.ToleratedDifferences)[id]
 		l.Logf("%s: %d lost, tolerance %+v, damaged %v: %s", s, len(lost), tolerance, entry.Damaged, entry.Message)
-		l.expectNoIntactReplicaBlamed(s, entry)
 
 		switch {
 		case s.victim == "" && (entry.ID != "" || len(lost) > 0):
@@ -272,20 +277,44 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 	return outcomes
 }
 
-// expectNoIntactReplicaBlamed judges the entry once it has been examined. The comparison of one server cannot tell its
-// own loss from the old messages that a peer's loss has revived.
+func (s *trial) entryIn(status v1beta1.NatsClusterStatus) v1beta1.DamagedStream {
+	return replicas.EntryOf(replicas.Entries(status), v1beta1.GroupReference{Account: "$G", Stream: s.name})
+}
+
+// wronglyBlamed returns the servers with an intact replica that the entry lists as damaged.
+func (l *disks) wronglyBlamed(s *trial, entry v1beta1.DamagedStream) []string {
+	return lists.Filter(entry.Damaged, func(server string) bool { return server != s.victim && l.isIntact(server, s) })
+}
+
+// awaitsExamination reports whether the entry is unexamined, and blames an intact replica. The comparison of one server
+// cannot tell its own loss from the old messages that a peer's loss has revived.
+func (l *disks) awaitsExamination(s *trial, entry v1beta1.DamagedStream) bool {
+	return entry.Examination == "" && len(l.wronglyBlamed(s, entry)) > 0
+}
+
+// judgeExamined checks whom the entries blame, and returns the trials that must be examined first.
+func (l *disks) judgeExamined(trials []*trial, status v1beta1.NatsClusterStatus) (unexamined []*trial) {
+	for _, s := range trials {
+		if entry := s.entryIn(status); l.awaitsExamination(s, entry) {
+			unexamined = append(unexamined, s)
+		} else {
+			l.expectNoIntactReplicaBlamed(s, entry)
+		}
+	}
+	return unexamined
+}
+
+// expectNoIntactReplicaBlamed judges the entry once it has been examined.
 func (l *disks) expectNoIntactReplicaBlamed(s *trial, entry v1beta1.DamagedStream) {
-	isWronglyBlamed := func(server string) bool { return server != s.victim && l.isIntact(server, s) }
-	if entry.Examination == "" && slices.ContainsFunc(entry.Damaged, isWronglyBlamed) {
+	if l.awaitsExamination(s, entry) {
 		l.Logf("%s: waiting for the examination", s)
-		id := entry.GroupReference
 		l.until("demo", "examined", func(c *v1beta1.NatsCluster) bool {
-			entry = replicas.EntryOf(replicas.Entries(c.Status), id)
+			entry = s.entryIn(c.Status)
 			return entry.Examination != ""
 		})
 	}
 
-	blamed := lists.Filter(entry.Damaged, isWronglyBlamed)
+	blamed := l.wronglyBlamed(s, entry)
 	switch {
 	case len(blamed) == 0:
 	case l.isUndecidable(s, entry, blamed):
