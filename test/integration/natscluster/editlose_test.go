@@ -20,7 +20,6 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
-	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -219,13 +218,7 @@ func TestEditAndLose(t *testing.T) {
 			stopped := lists.Filter(trials[:lossyTrials], l.hasWriteError)
 			running := lists.Filter(trials, func(s *trial) bool { return !slices.Contains(stopped, s) })
 			l.Expect(l.expectLossesReported(running, status)).To(gomega.HaveKey("reported"))
-			unexamined := l.judgeExamined(running, status)
 			l.expectLossesReportedAfterRestart(stopped)
-
-			// No replica is examined on a server with a write error, so these had to wait for its restart.
-			for _, s := range slices.Concat(unexamined, stopped) {
-				l.expectNoIntactReplicaBlamed(s, s.entryIn(l.cluster("demo").Status))
-			}
 
 			t.Log("The idle streams without a loss are all compared.")
 			for _, s := range trials[:lossyTrials] {
@@ -251,10 +244,15 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 	outcomes := map[string]int{}
 	for _, s := range trials {
 		id := v1beta1.GroupReference{Account: "$G", Stream: s.name}
-		entry := s.entryIn(status)
+		entry := replicas.EntryOf(replicas.Entries(status), id)
 		lost := l.lostOn(cmp.Or(s.victim, restartedServer), s)
 		tolerance := replicas.Tolerances(status.ToleratedDifferences)[id]
 		l.Logf("%s: %d lost, tolerance %+v, damaged %v: %s", s, len(lost), tolerance, entry.Damaged, entry.Message)
+		for _, server := range entry.Damaged {
+			if server != s.victim { // it can have copied the loss
+				l.Logf("%s: the report also names %s, with %d lost", s, server, len(l.lostOn(server, s)))
+			}
+		}
 
 		switch {
 		case s.victim == "" && (entry.ID != "" || len(lost) > 0):
@@ -275,83 +273,6 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 
 	l.Logf("outcomes: %v", outcomes)
 	return outcomes
-}
-
-func (s *trial) entryIn(status v1beta1.NatsClusterStatus) v1beta1.DamagedStream {
-	return replicas.EntryOf(replicas.Entries(status), v1beta1.GroupReference{Account: "$G", Stream: s.name})
-}
-
-// wronglyBlamed returns the servers with an intact replica that the entry lists as damaged.
-func (l *disks) wronglyBlamed(s *trial, entry v1beta1.DamagedStream) []string {
-	return lists.Filter(entry.Damaged, func(server string) bool { return server != s.victim && l.isIntact(server, s) })
-}
-
-// awaitsExamination reports whether the entry is unexamined, and blames an intact replica. The comparison of one server
-// cannot tell its own loss from the old messages that a peer's loss has revived.
-func (l *disks) awaitsExamination(s *trial, entry v1beta1.DamagedStream) bool {
-	return entry.Examination == "" && len(l.wronglyBlamed(s, entry)) > 0
-}
-
-// judgeExamined checks whom the entries blame, and returns the trials that must be examined first.
-func (l *disks) judgeExamined(trials []*trial, status v1beta1.NatsClusterStatus) (unexamined []*trial) {
-	for _, s := range trials {
-		if entry := s.entryIn(status); l.awaitsExamination(s, entry) {
-			unexamined = append(unexamined, s)
-		} else {
-			l.expectNoIntactReplicaBlamed(s, entry)
-		}
-	}
-	return unexamined
-}
-
-// expectNoIntactReplicaBlamed judges the entry once it has been examined.
-func (l *disks) expectNoIntactReplicaBlamed(s *trial, entry v1beta1.DamagedStream) {
-	if l.awaitsExamination(s, entry) {
-		l.Logf("%s: waiting for the examination", s)
-		l.until("demo", "examined", func(c *v1beta1.NatsCluster) bool {
-			entry = s.entryIn(c.Status)
-			return entry.Examination != ""
-		})
-	}
-
-	blamed := l.wronglyBlamed(s, entry)
-	switch {
-	case len(blamed) == 0:
-	case l.isUndecidable(s, entry, blamed):
-		l.Logf("%s: no replica is known to be intact: %+v", s, entry)
-	default:
-		l.Errorf("%s: the report blames the intact replica on %s: %+v", s, blamed, entry)
-		l.logReplicas(s)
-	}
-}
-
-// isUndecidable reports whether the entry rightly calls no replica intact. Each lacks messages of another, and the only
-// candidate is the last intact one under a limit, or the victim with the most messages under a transform.
-func (l *disks) isUndecidable(s *trial, entry v1beta1.DamagedStream, blamed []string) bool {
-	lacksMessages := func(server string) bool { return ptr.Deref(replicas.ScanOf(entry, server).Discards, 0) > 0 }
-	if s.victim == "" || len(entry.Intact) > 0 || !lists.All(trio, lacksMessages) {
-		return false
-	}
-
-	if len(blamed) == 1 {
-		return s.after.MaxMsgsPerSubject > 0 || s.after.MaxMsgs > 0 || s.after.MaxBytes > 0
-	}
-	mayBeRegrouped := s.after.SubjectTransform != nil && s.after.MaxMsgsPerSubject > 0
-	return mayBeRegrouped && l.countOn(s.victim, s) > l.countOn(blamed[0], s)
-}
-
-// isIntact reports whether a replica has every required message, and counts at least as many as the other one that kept
-// its blocks. It counts fewer if it has copied the loss, or has applied the edit later.
-func (l *disks) isIntact(server string, s *trial) bool {
-	hasMore := func(other string) bool { return other != s.victim && l.countOn(other, s) > l.countOn(server, s) }
-	others := lists.Filter(trio, func(other string) bool { return other != server })
-	return len(l.lostOn(server, s)) == 0 && !slices.ContainsFunc(others, hasMore)
-}
-
-func (l *disks) countOn(server string, s *trial) uint64 {
-	state, err := scrub.Query(l.Context(), "http://"+l.kubelet.Addr(server+"-0")+":8222")
-	l.Must(err)
-	return state.Streams[scrub.StreamID{Account: "$G", Name: s.name}].State.Messages
 }
 
 // expectLossesReportedAfterRestart follows the remedy for replicas that have stopped because a limit met the missing

@@ -20,8 +20,6 @@ type Evidence struct {
 	Scans map[string]scrub.Stream
 	// Lacking has the servers that are known to lack messages. The tolerance does not apply to them.
 	Lacking []string
-	// IsStrict is true if every Missing message counts as Lost.
-	IsStrict bool
 }
 
 // IsComplete reports whether the sequences of every replica are known. The other methods require that.
@@ -94,47 +92,16 @@ func (e Evidence) Missing(server string) (missing seqset.Set) {
 // A server that has lost a block counts its records again, and its limits then have room for messages that they had
 // removed. The others have not lost those. Discards and Proves still count them, so a repair needs consent.
 func (e Evidence) Lost(server string) (lost seqset.Set) {
-	if e.IsStrict {
-		return e.Missing(server)
-	}
-
 	r := e.Group.On(server)
 	for _, other := range lists.Filter(e.Group.Replicas, e.isExact) {
-		if r.mayBeRegrouped() && e.lacking(r, other).Count() <= e.lacking(other, r).Count() {
-			continue
+		lacking := e.lacking(r, other)
+		lostByOther := e.lacking(other, r).Without(e.Scans[other.Server].Sequences.Held)
+		if len(lostByOther) > 0 {
+			lacking = lacking.Without(e.removableByLimits(r))
 		}
-
-		lacking, displaced := e.unexplained(r, other)
-		lost = lost.Union(lacking.Without(displaced))
+		lost = lost.Union(lacking)
 	}
 	return lost
-}
-
-// IsUndecided reports whether the server's replica lacks messages that only numbers can excuse. A loss of its own would
-// look the same.
-func (e Evidence) IsUndecided(server string) bool {
-	r := e.Group.On(server)
-	if r.mayBeRegrouped() {
-		return len(e.Missing(server)) > 0
-	}
-
-	return slices.ContainsFunc(lists.Filter(e.Group.Replicas, e.isExact), func(other Replica) bool {
-		_, displaced := e.unexplained(r, other)
-		return len(displaced) > 0
-	})
-}
-
-// unexplained returns the messages of other that r lacks without a trace of their removal, and those among them that a
-// loss of other may have revived.
-func (e Evidence) unexplained(r, other Replica) (lacking, displaced seqset.Set) {
-	lacking = e.lacking(r, other)
-	lostByOther := e.lacking(other, r).Without(e.Scans[other.Server].Sequences.Held)
-	if len(lostByOther) == 0 {
-		return lacking, nil
-	}
-
-	lacking = lacking.Without(e.removableByLimits(r))
-	return lacking, e.displacedBy(r, lacking, lostByOther)
 }
 
 // removableByLimits returns the sequences whose absence from a replica a present or former limit explains. Unless the
@@ -156,42 +123,6 @@ func (e Evidence) removableByLimits(r Replica) seqset.Set {
 		heldUntil = max(beforeFirst, former.Until)
 	}
 	return seqset.Between(1, trimmedUntil).Union(files.Held.Within(1, heldUntil))
-}
-
-// displacedBy returns those of the messages that r lacks whose absence its limits can explain without any record.
-// Each message that another replica has lost leaves room there for one older message.
-func (e Evidence) displacedBy(r Replica, lacking, lostByOther seqset.Set) seqset.Set {
-	lostByOther = lostByOther.Within(e.Group.Tolerance.Former.Until+1, math.MaxInt64) // an edit can explain the rest
-	if len(lostByOther) == 0 {
-		return nil
-	}
-
-	older := lacking.Within(1, lostByOther[0].First)
-	if r.Rules.PerSubject == 0 {
-		older = older.Within(1, excess(r.First.Max, 1))
-	}
-
-	// A stream can have been full although it is not now, because messages also expire or are acknowledged.
-	withOlder := r
-	withOlder.Messages.Max += older.Count()
-	withOlder.Bytes += older.Count() * r.Bytes / max(r.Messages.Max, 1)
-	isLimited := r.Rules.PerSubject > 0 || withOlder.IsFull()
-	if !isLimited || older.Count() > lostByOther.Count() {
-		return nil
-	}
-	return older
-}
-
-// mayBeRegrouped reports whether the replica can have replaced other messages than its peers, without any loss. Each
-// server applies a changed subject transform at its own moment.
-func (r Replica) mayBeRegrouped() bool { return r.Rules.Transform && r.Rules.PerSubject > 0 }
-
-// LacksOnlyRevived reports whether the server's replica lacks messages, but only those that another may count again
-// because of a loss of its own.
-func (e Evidence) LacksOnlyRevived(server string) bool {
-	missing := e.Missing(server).Count()
-	isExplained := len(e.Lost(server)) == 0 && !e.Group.On(server).mayBeRegrouped()
-	return isExplained && missing > 0 && missing == e.Discards(server)
 }
 
 // Discards returns the most messages that are lost if all replicas copy the server's.

@@ -1,7 +1,7 @@
 // Package damage decides which differences between replicas are reported, and what the user can do about them.
 //
 // An explained difference is tolerated, and a proven one is damage. Any other is suspected: it is scanned and can be
-// repaired like damage, but it blocks only the destruction of a replica that may have messages of its own.
+// repaired like damage, but it blocks only the destruction of the one replica that has more messages.
 package damage
 
 import (

@@ -120,16 +120,6 @@ func (t *Tracker) Resolve(id settled.Group, server string, result scrub.Surplus)
 	}
 }
 
-// MayBeRevived reports whether an examination has already counted what the server lacks of a damaged peer, and has not
-// blamed the server. That proves nothing: the peer's loss may have revived old messages, or both may have lost some.
-func MayBeRevived(snap observe.Snapshot, server, peer string, surplus scrub.Surplus) bool {
-	id := settled.Group{Account: surplus.Account, Stream: surplus.Name}
-	d := replicas.EntryOf(replicas.Entries(snap.Cluster.Status), id)
-	discards := replicas.ScanOf(d, server).Discards
-	isCounted := discards != nil && signed(surplus.Messages) <= *discards
-	return isCounted && slices.Contains(d.Intact, server) && slices.Contains(replicas.Faulty(d), peer)
-}
-
 // AddMissing returns the entries with a suspicion of the server, which lacks the surplus of another replica.
 func AddMissing(
 	snap observe.Snapshot, entries []v1beta1.DamagedStream, server string, lost scrub.Surplus, now time.Time,

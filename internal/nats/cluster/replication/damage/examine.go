@@ -82,23 +82,11 @@ func CanConclude(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
 func Conclude(
 	snap observe.Snapshot, d v1beta1.DamagedStream, scans map[string]scrub.Stream,
 ) (v1beta1.DamagedStream, bool) {
-	evidence := replicas.Evidence{Group: snap.Settled.Replicas[d.GroupReference], Scans: scans}
+	g := snap.Settled.Replicas[d.GroupReference]
+	evidence := replicas.Evidence{Group: g, Scans: scans}
 	if d.Missing.Last > 0 {
 		evidence.Lacking = replicas.Faulty(d)
 	}
-
-	// The only intact replica becomes the leader and the source of a repair, so it gets no benefit of the doubt.
-	judged, remains := judge(snap, d, evidence)
-	if len(judged.Intact) == 1 && evidence.IsComplete() && evidence.IsUndecided(judged.Intact[0]) {
-		evidence.IsStrict = true
-		return judge(snap, d, evidence)
-	}
-	return judged, remains
-}
-
-// judge returns the entry that the evidence supports, and false if no damage remains.
-func judge(snap observe.Snapshot, d v1beta1.DamagedStream, evidence replicas.Evidence) (v1beta1.DamagedStream, bool) {
-	g := evidence.Group
 	previous := d
 	isClustered := len(snap.Known()) > 1 // a standalone server carries out no repair
 	d.Scans = limitRepeats(scanResults(d, evidence, isClustered), outdatedScans(snap, d), evidence)
@@ -232,7 +220,7 @@ func leftToCounts(d v1beta1.DamagedStream, e replicas.Evidence) []string {
 // describeMissing returns the damage of a replica whose files are valid, but lack messages that another has, or "".
 // Load can hide a missing file from a scan, so known damage stays while the replica may lack a message.
 func describeMissing(e replicas.Evidence, r replicas.Replica, known string) string {
-	if e.Discards(r.Server) == 0 || (r.State == replicas.Current && e.LacksOnlyRevived(r.Server)) {
+	if e.Discards(r.Server) == 0 {
 		return ""
 	}
 

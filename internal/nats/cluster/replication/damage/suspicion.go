@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/utils/ptr"
-
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -67,10 +65,8 @@ func suspicionsOn(cluster *v1beta1.NatsCluster, verdict settled.Verdict, server 
 // checkOnlyFuller blocks the deletion of the only replica that may have some messages, unless the user gives it up.
 func checkOnlyFuller(cluster *v1beta1.NatsCluster, suspicions []v1beta1.DamagedStream, server string) wait.Wait {
 	for _, d := range suspicions {
-		others := except(slices.Concat(d.Intact, d.Damaged), []string{server})
-		lacksMessages := func(other string) bool { return ptr.Deref(replicas.ScanOf(d, other).Discards, 0) > 0 }
-		mayHaveMore := replicas.IsSole(d, server) || lists.All(others, lacksMessages)
-		if !mayHaveMore || len(others) == 0 {
+		others := except(slices.Concat(d.Damaged, d.Intact), []string{server})
+		if !replicas.IsSole(d, server) || len(others) == 0 {
 			continue
 		}
 

@@ -264,8 +264,6 @@ func (c *comparison) collect(snap observe.Snapshot, peer string, state agent.Sta
 		case c.scan != "" && g.Tolerance.Accepted.Span(found.Span) == g.Tolerance.Accepted:
 		case !g.On(c.server).Created.Equal(o.Created) || !takesPart(g.On(peer)):
 			c.results.add(id, scrub.Surplus{Unknown: "a replica was replaced or stopped meanwhile"})
-		case damage.MayBeRevived(snap, c.server, peer, found):
-			c.results.add(id, scrub.Surplus{Unknown: "the damaged replica on " + peer + " has messages that it lacks"})
 		default:
 			c.results.add(id, found)
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/common"
-	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/agent"
@@ -27,14 +26,12 @@ func TestVerificationEndsWithTheComparison(t *testing.T) {
 		tolerance                    replicas.Tolerance
 		isCoarse, isShort, hasFailed bool
 		lacksIndex, hasManySubjects  bool
-		hasDamagedPeers              bool
 		want                         common.VerificationResult
 	}{
 		"nothing is missing": {want: common.Verified},
 		"a loss within the tolerance of the counts": {
 			found: lost, tolerance: replicas.Tolerance{Messages: 99, Gaps: true}, want: common.Differs,
 		},
-		"what the loss of a peer may have revived": {found: lost, hasDamagedPeers: true, want: common.NotCompared},
 		"an accepted loss": {
 			found: lost, tolerance: replicas.Tolerance{Accepted: lost.Span}, want: common.Verified,
 		},
@@ -77,14 +74,6 @@ func TestVerificationEndsWithTheComparison(t *testing.T) {
 		}
 		if tc.hasManySubjects {
 			f.state.Report.UncheckedSubjects = []scrub.StreamID{id}
-		}
-		if tc.hasDamagedPeers {
-			f.snap.Cluster.Status.SuspectedStreams = []v1beta1.DamagedStream{{
-				GroupReference: groupOf(id), Damaged: []string{"a", "c"}, Intact: []string{"b"},
-				Scans: []v1beta1.ReplicaScan{
-					{Server: "a", Damage: "lost"}, {Server: "b", Discards: new(int64(3))}, {Server: "c", Damage: "lost"},
-				},
-			}}
 		}
 		f.snap.Cluster.Annotations = map[string]string{common.AnnotationVerify: "1"}
 
