@@ -51,7 +51,7 @@ func (f *fixture) newArchive() *archive {
 	f.Helper()
 	a := &archive{f: f, applications: &clients.Clients{Test: f.Test, KeySecret: "app", NATS: "demo", StreamReplicas: 3}}
 	a.useApplications()
-	f.archiveStreams(f.connect("demo"), 3)
+	f.archiveStreams(f.connect(), 3)
 
 	api, bucket, err := a.applications.S3(f.Context())
 	f.Must(err)

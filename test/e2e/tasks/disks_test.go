@@ -32,7 +32,7 @@ func TestGuideExpandsFullVolumes(t *testing.T) {
 	containers := f.Run(listContainers)
 	f.Expect(containers).NotTo(gomega.BeEmpty())
 
-	js := f.connect("demo")
+	js := f.connect()
 	filler := must.Return(js.CreateStream(f.Context(), jetstream.StreamConfig{Name: "FILLER", Replicas: 3}))(f)
 	acknowledged := 0
 	publish := func() error {

@@ -140,12 +140,12 @@ func (f *fixture) serviceHost(name string) string {
 	return name + "." + f.Namespace + ".svc.cluster.local"
 }
 
-// connect returns a client of a NatsCluster's Service. It does not reconnect.
-func (f *fixture) connect(cluster string, options ...nats.Option) jetstream.JetStream {
+// connect returns a client of the Service of the NatsCluster "demo". It does not reconnect.
+func (f *fixture) connect(options ...nats.Option) jetstream.JetStream {
 	f.Helper()
 	options = append(options, nats.SetCustomDialer(f), nats.SkipHostLookup(), nats.NoReconnect(),
 		nats.Timeout(time.Minute))
-	conn := must.Return(nats.Connect(f.serviceHost(cluster), options...))(f)
+	conn := must.Return(nats.Connect(f.serviceHost("demo"), options...))(f)
 	f.Cleanup(conn.Close)
 	return must.Return(jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute)))(f)
 }
@@ -161,9 +161,8 @@ func (f *fixture) secret(name, key string) string {
 // inventoryOfNATS lists the streams and consumers of the NatsCluster "demo", in the account that the options log in to.
 func (f *fixture) inventoryOfNATS(options ...nats.Option) inventory.Inventory {
 	f.Helper()
-	const cluster = "demo"
 	found := inventory.Inventory{}
-	f.Must(found.AddStreams(f.Context(), cluster, f.connect(cluster, options...)))
+	f.Must(found.AddStreams(f.Context(), "demo", f.connect(options...)))
 	return found
 }
 

@@ -29,7 +29,7 @@ func TestConnectAnApplicationToNATS(t *testing.T) {
 	f.follow("Before you begin")
 	f.Run("kubectl wait natsstream/orders --for=condition=Ready --timeout=5m")
 	neighbour := nats.UserCredentialBytes([]byte(f.secret("orders-admin-creds", "user.creds")))
-	must.Return(f.connect("demo", neighbour).Publish(f.Context(), "orders.new", []byte("order 1")))(f)
+	must.Return(f.connect(neighbour).Publish(f.Context(), "orders.new", []byte("order 1")))(f)
 	before := f.inventoryOfNATS(neighbour)
 
 	f.save("billing.yaml", "Create the login, stream, consumer and bucket")
@@ -67,7 +67,7 @@ func (f *fixture) expectBillingWorks() {
 	f.Helper()
 	const invoices = 200
 	ctx := f.Context()
-	js := f.connect("demo", nats.UserCredentials(filepath.Join(f.Dir, "app.creds")), nats.CustomInboxPrefix("_INBOX_app"))
+	js := f.connect(nats.UserCredentials(filepath.Join(f.Dir, "app.creds")), nats.CustomInboxPrefix("_INBOX_app"))
 	mailer := must.Return(js.Consumer(ctx, "invoices", "mailer"))(f)
 	settings := must.Return(js.KeyValue(ctx, "settings"))(f)
 

@@ -36,7 +36,7 @@ func TestGuideScalesFromAndToOneServer(t *testing.T) {
 	f.replace("NAME", "demo", "VOLUME", f.Run("kubectl get pvc data-demo-0-0 -o jsonpath={.spec.volumeName}"))
 
 	logIn := func(account string) jetstream.JetStream {
-		return f.connect("demo", nats.UserInfo(account, f.secret("logins", account)))
+		return f.connect(nats.UserInfo(account, f.secret("logins", account)))
 	}
 	listAccounts := func() inventory.Inventory {
 		found := inventory.Inventory{}
