@@ -133,7 +133,7 @@ func TestNodeLocalPoolDesign(t *testing.T) {
 			{
 				name:    "the deletion of a user's node that was not drained is rejected",
 				tests:   garageCluster.shows("TestManualClusterIsDeletedInAnyOrder", "deleteNodeAlone()"),
-				differs: "The deletion of your own undrained GarageNode is accepted with a warning",
+				differs: "If you delete your own GarageNode before draining it, you get a warning",
 			},
 			{
 				name: "a node can be deleted after the drain that its annotation requests",
@@ -190,7 +190,7 @@ func TestNodeLocalPoolDesign(t *testing.T) {
 			{
 				name:    "without a grant, admission rejects them",
 				tests:   garageResources.shows("TestTenantIsolation", `alice.await(bucketKind, "photos", denied)`),
-				differs: "A bucket or key without a grant is accepted",
+				differs: "A bucket or key that lacks a required GarageReferenceGrant can be applied",
 			},
 			{
 				name:  "a grant reports who uses it",

@@ -60,7 +60,7 @@ func TestNATSDesign(t *testing.T) {
 			{
 				name:    "a Pod template that cannot be merged is refused",
 				tests:   natsCluster.shows("TestInvalidSpecsAreReported", `{"containers": "none"}`),
-				differs: "`InvalidSpec` for `UnsupportedSpec`",
+				differs: "`InvalidSpec` for the design's `UnsupportedSpec`",
 			},
 		}},
 		{name: "2 Auth plane", scenarios: []scenario{
