@@ -245,6 +245,56 @@ func TestMessagesThatACrashRevivesAreNoDamageOfTheOtherReplicas(t *testing.T) {
 	l.Eventually(l.allowedEvictions).Should(gomega.Equal(1))
 }
 
+// The returning server applies the old limits. See TestReturningServerAppliesALimitPerSubjectThatWasLifted.
+func TestLimitThatIsRaisedDuringAnOutageIsReportedAndRepaired(t *testing.T) {
+	const (
+		messages = 200
+		outage   = 200 * time.Second // longer than the restart that a change excuses
+	)
+	l := startDisksUnder(t, 1, "", scrubbing)
+	js, end := connect(t, l.clientURL("demo-0"))
+	defer end()
+	limited := []jetstream.StreamConfig{
+		{Name: "aged", Replicas: 3, MaxAge: time.Minute},
+		{Name: "counted", Replicas: 3, MaxMsgs: 10},
+		{Name: "latest", Replicas: 3, MaxMsgsPerSubject: 1},
+	}
+	for _, config := range limited {
+		l.ok(realnats.CreateStream(t.Context(), js, config))
+		l.ok(realnats.Lead(t.Context(), js, config.Name, "demo-0"))
+	}
+	l.Expect(l.untilVerified("before").Verification.Result).To(gomega.Equal(common.Verified))
+
+	from := l.mark()
+	l.stop("demo-2")
+	for _, config := range limited {
+		l.Eventually(js.UpdateStream).WithArguments(t.Context(), jetstream.StreamConfig{Name: config.Name, Replicas: 3}).
+			ShouldNot(gomega.BeNil())
+		l.Must(realnats.Publish(t.Context(), js, config.Name, 1, messages))
+	}
+	l.Consistently(func() any { return replicas.Entries(l.cluster("demo").Status) }).
+		WithTimeout(outage).WithPolling(5 * time.Second).Should(gomega.BeEmpty())
+	l.kubelet.MarkSchedulable("demo-2-0")
+	l.Eventually(func() bool { return l.readySince(from, "demo-2") }).Should(gomega.BeTrue())
+	l.untilMeshed(trio...)
+
+	verification := l.plugin("verify demo --yes")
+	t.Log(verification)
+	l.Expect(verification).To(gomega.MatchRegexp(`(?s)^exit 2.*demo-2 Differs.*lacks messages of.* latest`))
+	l.Expect(l.cluster("demo").Status.DamagedStreams).To(gomega.BeEmpty())
+	l.Expect(l.allowedEvictions()).To(gomega.Equal(1))
+
+	l.until("demo", "examined", func(c *v1beta1.NatsCluster) bool {
+		return lists.All(c.Status.SuspectedStreams, func(d v1beta1.DamagedStream) bool { return d.Examination != "" })
+	})
+	t.Log(l.plugin("status demo"))
+	l.Expect(l.plugin("repair demo/demo-2 --yes --timeout=6m")).To(gomega.HavePrefix("exit 0"))
+	l.untilMeshed(trio...)
+	for _, config := range limited {
+		l.Must(realnats.ReadReplicas(t.Context(), js, config.Name, messages, trio...))
+	}
+}
+
 func TestBlockThatTwoReplicasHaveLostIsDamage(t *testing.T) {
 	l := startDisksUnder(t, 900, "", scrubbing)
 	l.stopControllers()

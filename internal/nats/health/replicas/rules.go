@@ -26,6 +26,26 @@ type Rules struct {
 	FollowConsumers bool
 }
 
+// HasLowerLimit reports whether any limit of r is stricter than that of other.
+func (r Rules) HasLowerLimit(other Rules) bool {
+	return isLower(r.MaxAge, other.MaxAge) || isLower(r.MaxMessages, other.MaxMessages) ||
+		isLower(r.MaxBytes, other.MaxBytes) || isLower(r.PerSubject, other.PerSubject)
+}
+
+func isLower[T uint64 | time.Duration](limit, other T) bool {
+	return excuse.Stricter(limit, other) != other
+}
+
+// WithLimitsOf returns r with the limits of other.
+func (r Rules) WithLimitsOf(other Rules) Rules {
+	r.MaxAge = other.MaxAge
+	r.MaxMessages = other.MaxMessages
+	r.MaxBytes = other.MaxBytes
+	r.PerSubject = other.PerSubject
+	r.LeaveGaps = other.LeaveGaps
+	return r
+}
+
 // A Change has the stricter value of each rule that some replicas had while others did not.
 type Change struct {
 	MaxAge                            time.Duration

@@ -23,6 +23,9 @@ import (
 const (
 	// applyTime is how long a server may need to apply a change that it already reports.
 	applyTime = 5 * time.Second
+	// restartTime is how long a server may be away after a limit was raised, and still be excused by that change. It
+	// returns with the old limit, so after an outage it deletes many messages that the clients rely on.
+	restartTime = 3 * time.Minute
 	// inFlight is added to each measured difference, for the deletions that only some replicas had applied.
 	inFlight = 8
 )
@@ -101,6 +104,10 @@ type history struct {
 	// changed has the servers that have applied that change, and changedAt is when the last cause was observed.
 	changed   []string
 	changedAt time.Time
+	// outdatedAt is when each server was first seen to have missed the raising of a limit.
+	outdatedAt map[string]time.Time
+	// late has the servers that learned of it after more than restartTime, until the replicas agree.
+	late []string
 	// baseline is the tolerance from before them, so that one replica's explained difference hides no loss of another.
 	baseline replicas.Tolerance
 	// unsaved is added to the status until that has it, so that a failed write loses nothing.
@@ -205,6 +212,7 @@ func (t *Tracker) newHistory(g replicas.Group, now time.Time) *history {
 // noteAgreement records that the counts show no difference, which ends a doubt that no comparison could resolve.
 func (h *history) noteAgreement(processes map[string]string) {
 	h.processes = processes
+	h.late = nil
 	if h.doubt != nil && len(h.doubt.open) == 0 {
 		h.doubt = nil
 	}
@@ -223,8 +231,15 @@ func (h *history) noteChanges(g replicas.Group, snap observe.Snapshot, now time.
 	previous := h.latest
 	for _, r := range current {
 		seen := sighting{rules: r.Rules, store: storeOf(r, snap)}
-		if before := cmp.Or(h.sightings[r.Server], previous, seen); before.rules != seen.rules {
-			h.causes.Change = h.causes.With(before.rules, seen.rules)
+		before := cmp.Or(h.sightings[r.Server], previous, seen).rules
+		outdatedAt, isOutdated := h.outdatedAt[r.Server]
+		if isOutdated && now.Sub(outdatedAt) > restartTime && before.HasLowerLimit(seen.rules) {
+			h.late = lists.Unique(append(h.late, r.Server))
+			before = before.WithLimitsOf(seen.rules)
+		}
+
+		if before != seen.rules {
+			h.causes.Change = h.causes.With(before, seen.rules)
 			h.changed = lists.Unique(append(h.changed, r.Server))
 			h.changedAt = now
 		}
@@ -243,6 +258,22 @@ func (h *history) noteChanges(g replicas.Group, snap observe.Snapshot, now time.
 		h.wasComplete = true
 		h.causes.First = max(h.causes.First, positionOf(g).first)
 		maps.DeleteFunc(h.sightings, func(server string, _ sighting) bool { return g.On(server).Server == "" })
+	}
+	h.noteOutdated(current, now)
+}
+
+// noteOutdated records since when each server has had a lower limit than a current replica.
+func (h *history) noteOutdated(current []replicas.Replica, now time.Time) {
+	earlier := h.outdatedAt
+	h.outdatedAt = nil
+	for server, seen := range h.sightings {
+		if !slices.ContainsFunc(current, func(r replicas.Replica) bool { return seen.rules.HasLowerLimit(r.Rules) }) {
+			continue
+		}
+		if h.outdatedAt == nil {
+			h.outdatedAt = map[string]time.Time{}
+		}
+		h.outdatedAt[server] = cmp.Or(earlier[server], now)
 	}
 }
 

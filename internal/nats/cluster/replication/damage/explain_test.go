@@ -349,6 +349,61 @@ func TestOnlyDifferencesThatBeganWithAChangeAreExplained(t *testing.T) {
 	}
 }
 
+// The server on b is away while a limit is raised, and applies the old one to the messages that it has missed.
+func TestRaisedLimitExplainsARestartButNoOutage(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before, after replicas.Rules
+		remove        func(*stored)
+	}{
+		"age": {
+			before: replicas.Rules{MaxAge: time.Minute}, after: replicas.Rules{MaxAge: 24 * time.Hour},
+			remove: func(b *stored) { b.first = 1001 },
+		},
+		"count":   {before: replicas.Rules{MaxMessages: 5000}, remove: func(b *stored) { b.first = 1001 }},
+		"history": {before: bucket(1), after: bucket(5), remove: func(b *stored) { b.gaps = 1000 }},
+		"subject": {before: bucket(1), remove: func(b *stored) { b.gaps = 1000 }},
+	} {
+		for absence, want := range map[time.Duration]string{restartTime: healthy, restartTime + 1: suspected} {
+			l := newTimeline()
+			l.hasSidecars = true
+			l.rules = tc.before
+			l.settle()
+			b := l.servers["b"]
+			b.isDown = true
+			l.rules = tc.after
+			l.poll(time.Second)
+			l.poll(time.Minute)
+
+			l.last = 6000
+			b.isDown = false
+			tc.remove(b)
+			l.poll(absence - time.Minute)
+			l.settle()
+
+			if got := l.verdict(); got != want || len(l.tracker.Doubted("b")) > 0 {
+				t.Errorf("%s after %s: got %s and doubts about %v, want %s", name, absence, got, l.tracker.Doubted("b"), want)
+			}
+		}
+	}
+}
+
+func TestOutageDuringAChangeIsNoFindingIfNothingIsMissing(t *testing.T) {
+	l := newTimeline()
+	l.settle()
+	l.servers["b"].isDown = true
+	l.rules.MaxAge += time.Hour
+	l.settle()
+	l.poll(time.Hour)
+	l.servers["b"].isDown = false
+	l.settle()
+	g := gomega.NewWithT(t)
+	g.Expect(l.verdict()).To(gomega.Equal(healthy))
+
+	l.age = l.rules.MaxAge
+	l.raiseAgeLimit()
+	g.Expect(l.verdict()).To(gomega.Equal(healthy), "after the next change")
+}
+
 // No change of the rules is observed in these cases.
 func TestOnlyTheSurplusOfANewReplicaIsExplained(t *testing.T) {
 	refill := func(l *timeline, servers ...string) {
