@@ -278,15 +278,18 @@ func TestLimitThatIsRaisedDuringAnOutageIsReportedAndRepaired(t *testing.T) {
 	l.Eventually(func() bool { return l.readySince(from, "demo-2") }).Should(gomega.BeTrue())
 	l.untilMeshed(trio...)
 
-	verification := l.plugin("verify demo --yes")
-	t.Log(verification)
-	l.Expect(verification).To(gomega.MatchRegexp(`(?s)^exit 2.*demo-2 Differs.*lacks messages of.* latest`))
+	t.Log("A verification can precede the report.")
+	l.Expect(l.untilVerified("at once").Verification.Result).To(gomega.BeElementOf(common.NotCompared, common.Differs))
+
+	l.until("demo", "examined", func(c *v1beta1.NatsCluster) bool {
+		isExamined := func(d v1beta1.DamagedStream) bool { return d.Examination != "" }
+		return lists.Count(c.Status.SuspectedStreams, isExamined) == len(limited)
+	})
+	l.Expect(l.plugin("verify demo --yes")).
+		To(gomega.MatchRegexp(`(?s)^exit 2.*demo-2 Differs.*lacks messages of aged, counted, latest`))
 	l.Expect(l.cluster("demo").Status.DamagedStreams).To(gomega.BeEmpty())
 	l.Expect(l.allowedEvictions()).To(gomega.Equal(1))
 
-	l.until("demo", "examined", func(c *v1beta1.NatsCluster) bool {
-		return lists.All(c.Status.SuspectedStreams, func(d v1beta1.DamagedStream) bool { return d.Examination != "" })
-	})
 	t.Log(l.plugin("status demo"))
 	l.Expect(l.plugin("repair demo/demo-2 --yes --timeout=6m")).To(gomega.HavePrefix("exit 0"))
 	l.untilMeshed(trio...)

@@ -55,7 +55,7 @@ func (h *history) postpones(snap observe.Snapshot, g replicas.Group, now time.Ti
 	case isExplained:
 		return true
 	case slices.ContainsFunc(g.Damaged, func(server string) bool { return slices.Contains(h.late, server) }):
-		return false // its files look like those of a server whose limit was in force, so a comparison would pass
+		return false // a comparison would pass; see IsLate
 	case g.On(g.Damaged[0]).InMemory:
 		if lists.All(g.Damaged, hasRun) { // a running server loses nothing from its memory
 			h.unsaved = h.unsaved.Join(toleranceFor(g))

@@ -106,7 +106,7 @@ type history struct {
 	changedAt time.Time
 	// outdatedAt is when each server was first seen to have missed the raising of a limit.
 	outdatedAt map[string]time.Time
-	// late has the servers that learned of it after more than restartTime, until the replicas agree.
+	// late has the servers that learned of it after more than restartTime, until the replicas match.
 	late []string
 	// baseline is the tolerance from before them, so that one replica's explained difference hides no loss of another.
 	baseline replicas.Tolerance
@@ -178,6 +178,9 @@ func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances,
 		if g.Agrees() {
 			h.noteAgreement(processes)
 		}
+		if g.Matches() {
+			h.late = nil
+		}
 
 		entry := replicas.EntryOf(entries, id)
 		if isRebuilt(snap, entry) {
@@ -212,7 +215,6 @@ func (t *Tracker) newHistory(g replicas.Group, now time.Time) *history {
 // noteAgreement records that the counts show no difference, which ends a doubt that no comparison could resolve.
 func (h *history) noteAgreement(processes map[string]string) {
 	h.processes = processes
-	h.late = nil
 	if h.doubt != nil && len(h.doubt.open) == 0 {
 		h.doubt = nil
 	}
@@ -277,6 +279,13 @@ func (h *history) noteOutdated(current []replicas.Replica, now time.Time) {
 	}
 }
 
+// IsLate reports whether the server has returned from an outage with a lower limit than the stream's. Its files look as
+// if that limit had been in force, so only the counts show what it has deleted.
+func (t *Tracker) IsLate(id settled.Group, server string) bool {
+	h := t.histories[id]
+	return h != nil && slices.Contains(h.late, server)
+}
+
 func storeOf(r replicas.Replica, snap observe.Snapshot) string {
 	if r.InMemory {
 		return snap.Settled.Servers[r.Server].ID
@@ -285,7 +294,7 @@ func storeOf(r replicas.Replica, snap observe.Snapshot) string {
 	return fmt.Sprint(disk.VolumeUID, disk.ChangedAt)
 }
 
-// advance returns the stream's next tolerance. The difference of the reported servers did not begin with a change.
+// advance returns the stream's next tolerance. No change explains the difference of the reported or the late servers.
 func (h *history) advance(g replicas.Group, reported []string, now time.Time) replicas.Tolerance {
 	isIdle := h.position == positionOf(g)
 	h.position = positionOf(g)
@@ -294,7 +303,7 @@ func (h *history) advance(g replicas.Group, reported []string, now time.Time) re
 	if !g.IsComparable() { // a replica that is away may be the one that has been copied
 		causes.Copies = nil
 	}
-	others := g.Without(reported)
+	others := g.Without(reported).Without(h.late)
 	earlier := others
 	earlier.Tolerance = h.baseline
 	h.unsaved = h.unsaved.Join(h.measure(others.Without(earlier.Unexplained(causes))))

@@ -361,6 +361,11 @@ func TestRaisedLimitExplainsARestartButNoOutage(t *testing.T) {
 		},
 		"count":   {before: replicas.Rules{MaxMessages: 5000}, remove: func(b *stored) { b.first = 1001 }},
 		"history": {before: bucket(1), after: bucket(5), remove: func(b *stored) { b.gaps = 1000 }},
+		"count and consumers": {
+			before: replicas.Rules{MaxMessages: 5000, FollowConsumers: true, LeaveGaps: true, Digest: 1},
+			after:  replicas.Rules{FollowConsumers: true, LeaveGaps: true, Digest: 2},
+			remove: func(b *stored) { b.first = 1001 },
+		},
 		"subject": {before: bucket(1), remove: func(b *stored) { b.gaps = 1000 }},
 	} {
 		for absence, want := range map[time.Duration]string{restartTime: healthy, restartTime + 1: suspected} {

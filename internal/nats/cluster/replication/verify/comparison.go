@@ -88,7 +88,7 @@ func (a Actor) compareVerified(
 				c.streams = append(c.streams, id)
 			}
 		}
-		c.plan(snap, state)
+		c.plan(snap, state, a.Tracker)
 	}
 
 	if len(c.searches) > 0 {
@@ -148,7 +148,7 @@ func (a Actor) compareDoubted(ctx context.Context, snap observe.Snapshot, r *Res
 		if !state.HasEnded() {
 			return
 		}
-		c.plan(snap, state)
+		c.plan(snap, state, a.Tracker)
 	}
 
 	if a.search(ctx, snap, r, c) {
@@ -168,7 +168,7 @@ func (c *comparison) request(snap observe.Snapshot, server string) scrub.Request
 }
 
 // plan assigns the outlines of a scan that has ended to the other servers, unless the counts suffice.
-func (c *comparison) plan(snap observe.Snapshot, state agent.State) {
+func (c *comparison) plan(snap observe.Snapshot, state agent.State, tracker *damage.Tracker) {
 	outlines := map[settled.Group]scrub.Outline{}
 	if state.Report != nil {
 		for _, o := range state.Report.Outlines {
@@ -186,8 +186,9 @@ func (c *comparison) plan(snap observe.Snapshot, state agent.State) {
 		}
 
 		o, isOutlined := outlines[id]
+		onlyCountsTell := own.InMemory || !replicas.LacksMessages(g.Reason) || tracker.IsLate(id, c.server)
 		switch {
-		case slices.Contains(g.Damaged, c.server) && (own.InMemory || !replicas.LacksMessages(g.Reason)):
+		case slices.Contains(g.Damaged, c.server) && onlyCountsTell:
 			c.results.add(id, scrub.Surplus{Unknown: "its counts differ, which is not confirmed yet"})
 		case own.InMemory || g.HasEverySequence(c.server):
 		case !isOutlined:
