@@ -75,6 +75,8 @@ type system struct {
 	hasDrains bool
 	// needsChoice is the pattern in fragile, if any, whose repair needs the user even with automatic recovery.
 	needsChoice string
+	// isLasting, if set, selects the fragile files that no client deletes, so that only a repair ends their damage.
+	isLasting func(file string) bool
 	// lacksCopy, if set, reports whether a damaged file was removed but has not been restored.
 	lacksCopy func(*run, flip) bool
 	// verifiesOnlyPresence is true if status.verification says nothing about the content of the files.

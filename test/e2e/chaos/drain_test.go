@@ -44,7 +44,8 @@ func (r *run) awaitDrainPhase(phase int) (drain common.Wait, err error) {
 			if r.isRunning("Drain") || r.isRunning("Replacement") {
 				busyAt = time.Now()
 			} else if time.Since(busyAt) > hesitation {
-				r.replaceMember(Step{Kind: Replace, Choice: int(tier.Seed() % 3)})
+				// The member with ordinal 1 has the damaged files, whose repair its replacement would hide.
+				r.replaceMember(Step{Kind: Replace, Choice: 2 * int(tier.Seed()%2)})
 				busyAt = time.Now()
 			}
 			return false, r.deadEnd()

@@ -250,11 +250,12 @@ func (r *run) fragileFiles(fragile string) (*corev1.PersistentVolumeClaim, []str
 	r.Must(err)
 	return pvc, slices.DeleteFunc(files, func(file string) bool {
 		info, err := os.Stat(file)
-		return err != nil || info.Size() < 8 || isUnused.MatchString(filepath.Base(file))
+		return err != nil || info.Size() < 8 || isUnused.MatchString(filepath.Base(file)) ||
+			(r.isLasting != nil && !r.isLasting(file))
 	})
 }
 
-// isUnused matches the files that Garage is still writing, or has set aside.
+// isUnused matches the files that a server is still writing, or has set aside.
 var isUnused = regexp.MustCompile(`\.(tmp|corrupted)`)
 
 // lastingFaultLimit is how long a lasting fault may be postponed after the end of the run. It allows for a drain.

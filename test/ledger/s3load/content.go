@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 )
 
 const (
@@ -56,6 +57,20 @@ func content(key string, sequence uint64) []byte {
 	n := copy(whole, firstLine(key, sequence, size))
 	_, _ = fill(key, sequence).Read(whole[n:]) // never fails
 	return whole
+}
+
+// LastingBlocks returns the contents of the Garage blocks that exist from the creation of each writer's first keys until
+// the end of the run. The arguments are the Name, Writers and First of the Config.
+func LastingBlocks(name string, writers, first int) (blocks [][]byte) {
+	for writer := range writers {
+		for number := range first {
+			key := keyOf(prefixOf(name, writer), number)
+			if s := shapeOf(key, 1); isLasting(number) && s.parts == nil && s.size > inlineLimit {
+				blocks = slices.AppendSeq(blocks, slices.Chunk(content(key, 1), blockSize))
+			}
+		}
+	}
+	return blocks
 }
 
 func firstLine(key string, sequence uint64, size int) string {

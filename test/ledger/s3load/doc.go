@@ -5,7 +5,7 @@
 // Each key belongs to one writer, which has one PUT, multipart upload or DELETE in flight. The writes to a key are
 // numbered. A body is derived from the key and number and starts with both, so every byte can be verified without
 // storing it. Sizes cover Garage's storage paths: inline (below 3072 bytes), one block, several 1 MiB blocks, and
-// multipart.
+// multipart. Every fourth key is written only once, so that the final check also covers objects from each earlier time.
 //
 // A write is acknowledged if the server confirms it, and refused if every attempt gets a 4xx or fails to connect.
 // Otherwise it is unanswered and may be applied at any later time, so both the old and the new state are valid. A key

@@ -74,7 +74,7 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 	l.runner.SetWorkload(l)
 
 	for i := range config.Writers {
-		prefix := fmt.Sprintf("%s/%d", config.Name, i)
+		prefix := prefixOf(config.Name, i)
 		l.writers = append(l.writers, &writer{
 			Tracker: l.runner.Tracker(prefix, "writer "+prefix), load: l, prefix: prefix,
 			random: rand.NewChaCha8(seed("writer", uint64(i))),

@@ -651,6 +651,26 @@ func TestFirstKeys(t *testing.T) {
 	}
 }
 
+func TestEveryFourthKeyKeepsItsFirstObject(t *testing.T) {
+	l := inMemory(t).load(t)
+
+	l.writeSome(t, 10*l.config.Keys)
+
+	var rewritten int
+	for number, o := range l.writers[0].objects {
+		writes := o.keyState().acked
+		if number%4 == 3 && writes != 1 {
+			t.Errorf("%s has had %d writes, want 1", o.key, writes)
+		}
+		if writes > 1 {
+			rewritten++
+		}
+	}
+	if rewritten < l.config.Keys/2 {
+		t.Errorf("only %d of %d keys were written again", rewritten, l.config.Keys)
+	}
+}
+
 func TestNoKeyIsLeft(t *testing.T) {
 	s := inMemory(t)
 	l := s.load(t)

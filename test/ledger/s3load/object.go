@@ -5,11 +5,13 @@ import "sync"
 // object is one key.
 type object struct {
 	key string
+	// isLasting is true if the key is not written again once it has an object.
+	isLasting bool
 
 	mu      sync.Mutex
 	history keyState
 	before  uint64 // history.deleted before the write in flight
-	// frozen is set after an unanswered attempt. The key is not written again.
+	// frozen is set after an unanswered attempt, and after the write of a lasting key. The key is not written again.
 	frozen bool
 }
 
@@ -30,7 +32,7 @@ func (o *object) acknowledge(doubtful bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.history.acked = o.history.last
-	o.frozen = doubtful
+	o.frozen = doubtful || o.isLasting
 }
 
 // interrupt records that an attempt of the write in flight was sent completely, and then failed.

@@ -87,12 +87,20 @@ func (w *writer) choose() (intent, bool) {
 }
 
 func (w *writer) create() intent {
-	o := &object{key: fmt.Sprintf("%s/%06d", w.prefix, len(w.objects))}
+	o := &object{key: keyOf(w.prefix, len(w.objects)), isLasting: isLasting(len(w.objects))}
 	w.mu.Lock()
 	w.objects = append(w.objects, o)
 	w.mu.Unlock()
 	return intent{object: o, name: created}
 }
+
+func prefixOf(name string, writer int) string { return fmt.Sprintf("%s/%d", name, writer) }
+
+func keyOf(prefix string, number int) string { return fmt.Sprintf("%s/%06d", prefix, number) }
+
+// isLasting reports whether the key with that number keeps its first object. Otherwise a long run would overwrite
+// nearly all that a fault has damaged before the final check reads it.
+func isLasting(number int) bool { return number%4 == 3 }
 
 // execute performs one write and records its outcome.
 func (w *writer) execute(ctx context.Context, i intent) {

@@ -48,7 +48,8 @@ var (
 func (r Record) Remedies(w common.Wait) []common.Remedy {
 	possible := lists.Filter(w.Remedies, func(remedy common.Remedy) bool {
 		isTruthful := r.isAboutLost(w, remedy) || !declaresLoss.MatchString(commandOf(remedy))
-		return changesSomething.MatchString(commandOf(remedy)) && isTruthful
+		givesUp := slices.Contains(remedy.Command, "--cancel") // the test requires every change to finish
+		return changesSomething.MatchString(commandOf(remedy)) && isTruthful && !givesUp
 	})
 
 	chosen := slices.IndexFunc(possible, func(remedy common.Remedy) bool {
