@@ -27,6 +27,11 @@ const (
 	Foreign     Kind = "foreign"
 )
 
+// FormerLeaderFor is how long a NATS server that has returned from a freeze or a partition can act as the leader that
+// it was, and so cause a Misreported finding. It steps down after at most 20 seconds without a quorum, and the rest
+// allows for a busy machine.
+const FormerLeaderFor = 30 * time.Second
+
 // bySeverity is the order of kinds in a report.
 var bySeverity = []Kind{
 	Lost, Stale, Corrupted, Returned, StillListed, Unreadable, Unlisted, Doubled, Repeated, OutOfOrder, Unseen, Foreign,

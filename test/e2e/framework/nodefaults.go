@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
@@ -18,8 +19,8 @@ type NodeFaults struct {
 	// Restarting is applied during a later restart, to the node of the restarting server.
 	Restarting func(ctx context.Context, node string) error
 	Recover    func(ctx context.Context, node string) error
-	// Tolerated lists the findings of the ledger that these faults can cause.
-	Tolerated []ledger.Kind
+	// KeepsProcesses is true if the servers survive the faults, so that one can return as a former leader.
+	KeepsProcesses bool
 }
 
 // ExpectRolloutSurvives raises a NatsCluster's memory limit under load and injects the faults. It checks that the
@@ -39,6 +40,7 @@ func (f *Test) ExpectRolloutSurvives(faults NodeFaults) {
 	away := pending[slices.IndexFunc(pending, func(server string) bool { return candidates[server] != "" })]
 	f.Must(faults.Waiting(ctx, candidates[away]))
 	f.UntilBlockedBy(first, away)
+	returns := []time.Time{time.Now()}
 	f.Must(faults.Recover(ctx, candidates[away]))
 
 	later, err := f.UntilCluster(ctx, 3*time.Minute, f.Namespace, "demo", "restarting a server away from the ledger",
@@ -55,6 +57,7 @@ func (f *Test) ExpectRolloutSurvives(faults NodeFaults) {
 	f.UntilUnresponsive(away)
 	f.UntilWritesProgress(load)
 
+	returns = append(returns, time.Now())
 	f.Must(faults.Recover(ctx, candidates[away]))
 	f.UpToDate(3 * time.Minute)
 	seen := watch()
@@ -63,5 +66,17 @@ func (f *Test) ExpectRolloutSurvives(faults NodeFaults) {
 	f.ExpectOneAtATime(seen)
 	f.ExpectRestarted(processes, "demo-0", "demo-1", "demo-2")
 	// During the first fault two servers are down, so writes pause until one of them returns.
-	f.ExpectLoadIntact(load, faults.Tolerated...)
+	if !faults.KeepsProcesses {
+		f.ExpectLoadIntact(load)
+		return
+	}
+
+	report := f.ExpectLoadIntact(load, ledger.Misreported)
+	explained := lists.Count(report.Findings, func(found ledger.Finding) bool {
+		follows := func(at time.Time) bool { return found.At.After(at) && found.At.Sub(at) < ledger.FormerLeaderFor }
+		return found.Kind == ledger.Misreported && slices.ContainsFunc(returns, follows)
+	})
+	if all := report.Faults[ledger.Misreported]; all > uint64(explained) {
+		f.Errorf("%d updates were refused but applied, and only %d after a return: %+v", all, explained, report.Findings)
+	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/test/cluster"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
-	"github.com/holdfast-dev/holdfast/test/ledger"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -24,8 +23,6 @@ func TestRolloutSurvivesNetworkPartition(t *testing.T) {
 
 	f.ExpectRolloutSurvives(framework.NodeFaults{
 		Waiting: cut(cluster.CutIn), Restarting: cut(cluster.CutBoth), Recover: f.Cluster.JoinNode,
-		// A leader that was cut off can refuse an update that its successor applies. See
-		// TestReturningLeaderRefusesAnUpdateThatItsSuccessorApplies.
-		Tolerated: []ledger.Kind{ledger.Misreported},
+		KeepsProcesses: true,
 	})
 }

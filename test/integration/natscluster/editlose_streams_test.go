@@ -258,6 +258,14 @@ func (s *trial) required() (messages []sentMessage) {
 	return messages
 }
 
+// hasHadLimit reports whether a limit on the count, the size or each subject can have removed messages. Those leave no
+// record of the removal.
+func (s *trial) hasHadLimit() bool {
+	return slices.ContainsFunc([]streamConfig{s.before, s.after}, func(c streamConfig) bool {
+		return c.MaxMsgs > 0 || c.MaxBytes > 0 || c.MaxMsgsPerSubject > 0
+	})
+}
+
 // isLikeALateEdit reports whether a server that applied the edit as late as the operator can have observed it would
 // lack the message too. Its files and counts would be the same.
 func (s *trial) isLikeALateEdit(m sentMessage) bool {

@@ -249,8 +249,8 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 		tolerance := replicas.Tolerances(status.ToleratedDifferences)[id]
 		l.Logf("%s: %d lost, tolerance %+v, damaged %v: %s", s, len(lost), tolerance, entry.Damaged, entry.Message)
 		for _, server := range entry.Damaged {
-			if server != s.victim { // it can have copied the loss
-				l.Logf("%s: the report also names %s, with %d lost", s, server, len(l.lostOn(server, s)))
+			if server != s.victim && s.victim != "" {
+				outcomes[l.explainBlame(s, entry, server)]++
 			}
 		}
 
@@ -273,6 +273,27 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 
 	l.Logf("outcomes: %v", outcomes)
 	return outcomes
+}
+
+// explainBlame fails the test if a report names a server without a fault, unless that lacks messages of another.
+func (l *disks) explainBlame(s *trial, entry v1beta1.DamagedStream, server string) (outcome string) {
+	third := lists.FirstOrZero(trio, func(other string) bool { return other != server && other != s.victim })
+	switch {
+	case len(l.lostOn(server, s)) > 0 || l.stateOf(server, s).Messages < l.stateOf(third, s).Messages:
+		return "a second replica has copied the loss, or applied the edit later"
+	case s.hasHadLimit() && replicas.NeedsChoice(entry.Reason): // see TestLostBlockRevivesWhatALimitHadRemoved
+		return "the user chooses, because the loss can have revived messages"
+	}
+
+	l.Errorf("%s: the report blames the intact replica on %s, with the reason %s", s, server, entry.Reason)
+	l.logReplicas(s)
+	return "an intact replica is blamed"
+}
+
+func (l *disks) stateOf(server string, s *trial) monitorapi.StreamState {
+	state, err := scrub.Query(l.Context(), "http://"+l.kubelet.Addr(server+"-0")+":8222")
+	l.Must(err)
+	return state.Streams[scrub.StreamID{Account: "$G", Name: s.name}].State
 }
 
 // expectLossesReportedAfterRestart follows the remedy for replicas that have stopped because a limit met the missing
@@ -306,8 +327,6 @@ func (l *disks) hasWriteError(s *trial) bool {
 func (l *disks) logReplicas(s *trial) {
 	for _, server := range trio {
 		monitor := "http://" + l.kubelet.Addr(server+"-0") + ":8222"
-		state, err := scrub.Query(l.Context(), monitor)
-		l.Must(err)
 		health, err := monitorapi.Client{}.Healthz(l.Context(), monitor)
 		l.Must(err)
 
@@ -317,7 +336,7 @@ func (l *disks) logReplicas(s *trial) {
 				sizes[filepath.Base(path)] = info.Size()
 			}
 		}
-		counts := state.Streams[scrub.StreamID{Account: "$G", Name: s.name}].State
+		counts := l.stateOf(server, s)
 		l.Logf("%s on %s: %+v, blocks %v, failed checks %+v", s.name, server, counts, sizes, health.Errors)
 	}
 }
