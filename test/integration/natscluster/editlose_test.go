@@ -279,7 +279,7 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 func (l *disks) explainBlame(s *trial, entry v1beta1.DamagedStream, server string) (outcome string) {
 	third := lists.FirstOrZero(trio, func(other string) bool { return other != server && other != s.victim })
 	switch {
-	case len(l.lostOn(server, s)) > 0 || l.stateOf(server, s).Messages < l.stateOf(third, s).Messages:
+	case len(l.lostOn(server, s)) > 0 || l.stateOf(server, s.name).Messages < l.stateOf(third, s.name).Messages:
 		return "a second replica has copied the loss, or applied the edit later"
 	case s.hasHadLimit() && replicas.NeedsChoice(entry.Reason): // see TestLostBlockRevivesWhatALimitHadRemoved
 		return "the user chooses, because the loss can have revived messages"
@@ -290,10 +290,10 @@ func (l *disks) explainBlame(s *trial, entry v1beta1.DamagedStream, server strin
 	return "an intact replica is blamed"
 }
 
-func (l *disks) stateOf(server string, s *trial) monitorapi.StreamState {
+func (l *disks) stateOf(server, stream string) monitorapi.StreamState {
 	state, err := scrub.Query(l.Context(), "http://"+l.kubelet.Addr(server+"-0")+":8222")
 	l.Must(err)
-	return state.Streams[scrub.StreamID{Account: "$G", Name: s.name}].State
+	return state.Streams[scrub.StreamID{Account: "$G", Name: stream}].State
 }
 
 // expectLossesReportedAfterRestart follows the remedy for replicas that have stopped because a limit met the missing
@@ -336,7 +336,7 @@ func (l *disks) logReplicas(s *trial) {
 				sizes[filepath.Base(path)] = info.Size()
 			}
 		}
-		counts := l.stateOf(server, s)
+		counts := l.stateOf(server, s.name)
 		l.Logf("%s on %s: %+v, blocks %v, failed checks %+v", s.name, server, counts, sizes, health.Errors)
 	}
 }

@@ -245,32 +245,43 @@ func TestMessagesThatACrashRevivesAreNoDamageOfTheOtherReplicas(t *testing.T) {
 	l.Eventually(l.allowedEvictions).Should(gomega.Equal(1))
 }
 
-// The returning server applies the old limits. See TestReturningServerAppliesALimitPerSubjectThatWasLifted.
+// The returning server always applies its old age limit. It applies the other old rules only to the messages that reach
+// it before the new settings do. See TestReturningServerAppliesALimitPerSubjectThatWasLifted.
 func TestLimitThatIsRaisedDuringAnOutageIsReportedAndRepaired(t *testing.T) {
 	const (
-		messages = 200
-		outage   = 200 * time.Second // longer than the restart that a change excuses
+		batchSize = 100
+		// outage covers the restart that a change excuses, and the polls until the controller sees that change.
+		outage = 4 * time.Minute
 	)
 	l := startDisksUnder(t, 1, "", scrubbing)
 	js, end := connect(t, l.clientURL("demo-0"))
 	defer end()
+	publish := func(stream string) {
+		for range batchSize {
+			l.ok(js.Publish(t.Context(), stream, nil))
+		}
+	}
+
 	limited := []jetstream.StreamConfig{
-		{Name: "aged", Replicas: 3, MaxAge: time.Minute},
+		{Name: "aged", Replicas: 3, MaxAge: 2 * time.Minute},
 		{Name: "counted", Replicas: 3, MaxMsgs: 10},
+		{Name: "interest", Replicas: 3, Retention: jetstream.InterestPolicy},
 		{Name: "latest", Replicas: 3, MaxMsgsPerSubject: 1},
 	}
 	for _, config := range limited {
 		l.ok(realnats.CreateStream(t.Context(), js, config))
 		l.ok(realnats.Lead(t.Context(), js, config.Name, "demo-0"))
+		publish(config.Name)
 	}
 	l.Expect(l.untilVerified("before").Verification.Result).To(gomega.Equal(common.Verified))
 
 	from := l.mark()
 	l.stop("demo-2")
 	for _, config := range limited {
-		l.Eventually(js.UpdateStream).WithArguments(t.Context(), jetstream.StreamConfig{Name: config.Name, Replicas: 3}).
-			ShouldNot(gomega.BeNil())
-		l.Must(realnats.Publish(t.Context(), js, config.Name, 1, messages))
+		unlimited := jetstream.StreamConfig{Name: config.Name, Replicas: 3, Retention: config.Retention}
+		l.Eventually(js.UpdateStream).WithArguments(t.Context(), unlimited).ShouldNot(gomega.BeNil())
+		l.ok(js.CreateConsumer(t.Context(), config.Name, jetstream.ConsumerConfig{Durable: "idle"}))
+		publish(config.Name)
 	}
 	l.Consistently(func() any { return replicas.Entries(l.cluster("demo").Status) }).
 		WithTimeout(outage).WithPolling(5 * time.Second).Should(gomega.BeEmpty())
@@ -281,21 +292,30 @@ func TestLimitThatIsRaisedDuringAnOutageIsReportedAndRepaired(t *testing.T) {
 	t.Log("A verification can precede the report.")
 	l.Expect(l.untilVerified("at once").Verification.Result).To(gomega.BeElementOf(common.NotCompared, common.Differs))
 
-	l.until("demo", "examined", func(c *v1beta1.NatsCluster) bool {
+	lacking := func() (streams []string) {
+		for _, config := range limited {
+			if l.stateOf("demo-2", config.Name).Messages < l.stateOf("demo-0", config.Name).Messages {
+				streams = append(streams, config.Name)
+			}
+		}
+		return streams
+	}
+	t.Logf("demo-2 lacks messages of %v", lacking())
+	l.Expect(lacking()).To(gomega.ContainElement("aged"))
+	l.Eventually(func() []string {
 		isExamined := func(d v1beta1.DamagedStream) bool { return d.Examination != "" }
-		return lists.Count(c.Status.SuspectedStreams, isExamined) == len(limited)
-	})
-	l.Expect(l.plugin("verify demo --yes")).
-		To(gomega.MatchRegexp(`(?s)^exit 2.*demo-2 Differs.*lacks messages of aged, counted, latest`))
+		examined := lists.Filter(l.cluster("demo").Status.SuspectedStreams, isExamined)
+		return lists.Map(examined, func(d v1beta1.DamagedStream) string { return d.Stream })
+	}).Should(gomega.ConsistOf(lacking()))
+	l.Expect(l.plugin("verify demo --yes")).To(gomega.MatchRegexp(`(?s)^exit 2.*demo-2 Differs.*lacks messages of aged`))
 	l.Expect(l.cluster("demo").Status.DamagedStreams).To(gomega.BeEmpty())
 	l.Expect(l.allowedEvictions()).To(gomega.Equal(1))
 
 	t.Log(l.plugin("status demo"))
 	l.Expect(l.plugin("repair demo/demo-2 --yes --timeout=6m")).To(gomega.HavePrefix("exit 0"))
 	l.untilMeshed(trio...)
-	for _, config := range limited {
-		l.Must(realnats.ReadReplicas(t.Context(), js, config.Name, messages, trio...))
-	}
+	l.Expect(lacking()).To(gomega.BeEmpty())
+	l.Expect(l.stateOf("demo-2", "aged").Messages).To(gomega.BeEquivalentTo(2 * batchSize))
 }
 
 func TestBlockThatTwoReplicasHaveLostIsDamage(t *testing.T) {

@@ -26,24 +26,15 @@ type Rules struct {
 	FollowConsumers bool
 }
 
-// HasLowerLimit reports whether any limit of r is stricter than that of other.
-func (r Rules) HasLowerLimit(other Rules) bool {
+// MayKeepLess reports whether r has a lower limit than other, or follows other consumers.
+func (r Rules) MayKeepLess(other Rules) bool {
 	return isLower(r.MaxAge, other.MaxAge) || isLower(r.MaxMessages, other.MaxMessages) ||
-		isLower(r.MaxBytes, other.MaxBytes) || isLower(r.PerSubject, other.PerSubject)
+		isLower(r.MaxBytes, other.MaxBytes) || isLower(r.PerSubject, other.PerSubject) ||
+		(r.FollowConsumers && r.Digest != other.Digest)
 }
 
 func isLower[T uint64 | time.Duration](limit, other T) bool {
 	return excuse.Stricter(limit, other) != other
-}
-
-// WithLimitsOf returns r with the limits of other.
-func (r Rules) WithLimitsOf(other Rules) Rules {
-	r.MaxAge = other.MaxAge
-	r.MaxMessages = other.MaxMessages
-	r.MaxBytes = other.MaxBytes
-	r.PerSubject = other.PerSubject
-	r.LeaveGaps = other.LeaveGaps
-	return r
 }
 
 // A Change has the stricter value of each rule that some replicas had while others did not.

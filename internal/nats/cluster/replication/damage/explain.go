@@ -23,8 +23,8 @@ import (
 const (
 	// applyTime is how long a server may need to apply a change that it already reports.
 	applyTime = 5 * time.Second
-	// restartTime is how long a server may be away after a limit was raised, and still be excused by that change. It
-	// returns with the old limit, so after an outage it deletes many messages that the clients rely on.
+	// restartTime is how long a server may be away after a change, and still be excused by it. The server returns with
+	// the old rules, so after an outage it deletes many messages that the clients rely on.
 	restartTime = 3 * time.Minute
 	// inFlight is added to each measured difference, for the deletions that only some replicas had applied.
 	inFlight = 8
@@ -104,7 +104,7 @@ type history struct {
 	// changed has the servers that have applied that change, and changedAt is when the last cause was observed.
 	changed   []string
 	changedAt time.Time
-	// outdatedAt is when each server was first seen to have missed the raising of a limit.
+	// outdatedAt is when each server was first seen to have missed a change that keeps more messages.
 	outdatedAt map[string]time.Time
 	// late has the servers that learned of it after more than restartTime, until the replicas match.
 	late []string
@@ -233,15 +233,11 @@ func (h *history) noteChanges(g replicas.Group, snap observe.Snapshot, now time.
 	previous := h.latest
 	for _, r := range current {
 		seen := sighting{rules: r.Rules, store: storeOf(r, snap)}
-		before := cmp.Or(h.sightings[r.Server], previous, seen).rules
-		outdatedAt, isOutdated := h.outdatedAt[r.Server]
-		if isOutdated && now.Sub(outdatedAt) > restartTime && before.HasLowerLimit(seen.rules) {
+		if h.isOverdue(r.Server, now) && h.sightings[r.Server].store == seen.store {
 			h.late = lists.Unique(append(h.late, r.Server))
-			before = before.WithLimitsOf(seen.rules)
 		}
-
-		if before != seen.rules {
-			h.causes.Change = h.causes.With(before, seen.rules)
+		if before := cmp.Or(h.sightings[r.Server], previous, seen); before.rules != seen.rules {
+			h.causes.Change = h.causes.With(before.rules, seen.rules)
 			h.changed = lists.Unique(append(h.changed, r.Server))
 			h.changedAt = now
 		}
@@ -261,15 +257,27 @@ func (h *history) noteChanges(g replicas.Group, snap observe.Snapshot, now time.
 		h.causes.First = max(h.causes.First, positionOf(g).first)
 		maps.DeleteFunc(h.sightings, func(server string, _ sighting) bool { return g.On(server).Server == "" })
 	}
+	if !h.wasComplete {
+		h.assumeRules(snap)
+	}
 	h.noteOutdated(current, now)
 }
 
-// noteOutdated records since when each server has had a lower limit than a current replica.
+// assumeRules gives the present rules to the servers that have been away since before the first observation.
+func (h *history) assumeRules(snap observe.Snapshot) {
+	for _, server := range snap.Known().Names() {
+		if _, isSeen := h.sightings[server]; !isSeen && !snap.Reports(server) {
+			h.sightings[server] = sighting{rules: h.latest.rules, store: storeOf(replicas.Replica{Server: server}, snap)}
+		}
+	}
+}
+
+// noteOutdated records since when each server has had rules that keep less than those of a current replica.
 func (h *history) noteOutdated(current []replicas.Replica, now time.Time) {
 	earlier := h.outdatedAt
 	h.outdatedAt = nil
 	for server, seen := range h.sightings {
-		if !slices.ContainsFunc(current, func(r replicas.Replica) bool { return seen.rules.HasLowerLimit(r.Rules) }) {
+		if !slices.ContainsFunc(current, func(r replicas.Replica) bool { return seen.rules.MayKeepLess(r.Rules) }) {
 			continue
 		}
 		if h.outdatedAt == nil {
@@ -279,11 +287,17 @@ func (h *history) noteOutdated(current []replicas.Replica, now time.Time) {
 	}
 }
 
-// IsLate reports whether the server has returned from an outage with a lower limit than the stream's. Its files look as
-// if that limit had been in force, so only the counts show what it has deleted.
+// isOverdue reports whether the server has had such rules for longer than a restart takes.
+func (h *history) isOverdue(server string, now time.Time) bool {
+	since, isOutdated := h.outdatedAt[server]
+	return isOutdated && now.Sub(since) > restartTime
+}
+
+// IsLate reports whether the server returns from an outage with rules that keep less than the stream's. Its files look
+// as if those rules had been in force, so only the counts show what it has deleted.
 func (t *Tracker) IsLate(id settled.Group, server string) bool {
 	h := t.histories[id]
-	return h != nil && slices.Contains(h.late, server)
+	return h != nil && (slices.Contains(h.late, server) || h.isOverdue(server, t.observedAt))
 }
 
 func storeOf(r replicas.Replica, snap observe.Snapshot) string {

@@ -2,6 +2,7 @@ package damage
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -366,6 +367,11 @@ func TestRaisedLimitExplainsARestartButNoOutage(t *testing.T) {
 			after:  replicas.Rules{FollowConsumers: true, LeaveGaps: true, Digest: 2},
 			remove: func(b *stored) { b.first = 1001 },
 		},
+		"consumers": {
+			before: replicas.Rules{FollowConsumers: true, LeaveGaps: true, Digest: 1},
+			after:  replicas.Rules{FollowConsumers: true, LeaveGaps: true, Digest: 2},
+			remove: func(b *stored) { b.first = 1001 },
+		},
 		"subject": {before: bucket(1), remove: func(b *stored) { b.gaps = 1000 }},
 	} {
 		for absence, want := range map[time.Duration]string{restartTime: healthy, restartTime + 1: suspected} {
@@ -388,6 +394,53 @@ func TestRaisedLimitExplainsARestartButNoOutage(t *testing.T) {
 			if got := l.verdict(); got != want || len(l.tracker.Doubted("b")) > 0 {
 				t.Errorf("%s after %s: got %s and doubts about %v, want %s", name, absence, got, l.tracker.Doubted("b"), want)
 			}
+		}
+	}
+}
+
+func TestReturnAfterALiftedLimitPerSubject(t *testing.T) {
+	outage := func(l *timeline) {
+		l.rules = replicas.Rules{}
+		l.settle()
+		l.poll(time.Hour)
+		l.last = 6000
+		l.servers["b"].isDown = false
+	}
+
+	for name, tc := range map[string]struct {
+		events func(*timeline)
+		want   string
+	}{
+		"the messages from before the change expire": {want: suspected, events: func(l *timeline) {
+			outage(l)
+			l.leaveGaps(0, 1000, 0)
+			l.settle()
+			l.trim(1001, 1001, 1001)
+		}},
+		"the controller has never seen the server": {want: suspected, events: func(l *timeline) {
+			l.tracker = &Tracker{}
+			l.settle()
+			outage(l)
+			l.leaveGaps(0, 1000, 0)
+		}},
+		"its new disk has replayed the log under the new rules": {want: healthy, events: func(l *timeline) {
+			outage(l)
+			l.cluster.Status.Servers = []v1beta1.ServerStatus{{Name: "b", Disk: v1beta1.DiskStatus{VolumeUID: "new"}}}
+			l.leaveGaps(500, 0, 500)
+		}},
+	} {
+		l := newTimeline()
+		l.hasSidecars = true
+		l.rules = bucket(1)
+		l.settle()
+		l.servers["b"].isDown = true
+
+		tc.events(l)
+		l.settle()
+
+		doubts := slices.Concat(l.tracker.Doubted("a"), l.tracker.Doubted("b"))
+		if got := l.verdict(); got != tc.want || len(doubts) > 0 {
+			t.Errorf("%s: got %s and doubts about %v, want %s", name, got, doubts, tc.want)
 		}
 	}
 }
