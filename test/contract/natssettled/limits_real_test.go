@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
@@ -132,6 +133,38 @@ func TestReturningServerAppliesAnAgeLimitThatWasLifted(t *testing.T) {
 
 		g.Expect(r.counts("origin", batchSize)).To(gomega.HaveEach(uint64(batchSize)))
 		g.Expect(r.counts("sourced", batchSize)).To(gomega.Equal([]uint64{batchSize, batchSize, 0}))
+	})
+}
+
+// The server copies the missed messages before it learns of their consumer, and so finds no interest in them.
+func TestReturningServerDropsTheMessagesOfANewConsumer(t *testing.T) {
+	onEachVersion(t, func(t *testing.T) {
+		t.Helper()
+		g := gomega.NewWithT(t)
+		r := start(t, 3, 0)
+		names := []string{"A", "B", "C", "D"} // the settings can also arrive first
+		var js jetstream.JetStream
+		for _, name := range names {
+			js, _ = r.createStream(jetstream.StreamConfig{Name: name, Retention: jetstream.InterestPolicy})
+			g.Expect(realnats.Lead(t.Context(), js, name, r.servers[0].Name)).NotTo(gomega.BeNil())
+		}
+
+		away := r.servers[2]
+		must.Succeed(t, away.Stop())
+		for _, name := range names {
+			g.Eventually(func() (jetstream.Consumer, error) {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				return js.CreateOrUpdateConsumer(ctx, name, jetstream.ConsumerConfig{Durable: "idle"})
+			}, timeout, pollInterval).ShouldNot(gomega.BeNil())
+			r.publishBatch(js, name)
+		}
+		must.Succeed(t, away.Start())
+		r.wait("the server to be back", healthy)
+
+		all := uint64(batchSize)
+		counts := lists.Map(names, func(name string) []uint64 { return r.counts(name, all) })
+		g.Expect(counts).To(gomega.ContainElement(gomega.HaveExactElements(all, all, gomega.BeNumerically("<", all))))
 	})
 }
 
