@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -56,6 +57,7 @@ func natsSystem() system {
 		verifyLoad: func(r *run) ledger.Report {
 			r.UntilWritesProgress(r.load)
 			expectCountersRise(r)
+			expectNoSuspicion(r)
 			report := r.ExpectLoadIntact(r.load, ledger.Repeated, ledger.Misreported)
 			expectRepeated(r, report)
 			expectRefusals(r, report)
@@ -95,6 +97,23 @@ func expectCountersRise(r *run) {
 		r.Error(err) // the data is still verified
 	}
 }
+
+// expectNoSuspicion covers the differences between replicas that have no wait. A server that was away can lack messages
+// of a stream whose settings or consumers have changed, so only the streams that nobody edits fail the run.
+func expectNoSuspicion(r *run) {
+	cluster := &natscluster.NatsCluster{}
+	r.Must(r.Client.Get(r.Context(), client.ObjectKey{Namespace: r.Namespace, Name: "demo"}, cluster))
+
+	for _, suspected := range cluster.Status.SuspectedStreams {
+		r.history.Printf("still suspected: %s", suspected.Message)
+		if isUnedited.MatchString(suspected.Stream) {
+			r.Errorf("the replicas of %s differ, although nobody has edited it", suspected.Stream)
+		}
+	}
+}
+
+// isUnedited matches the streams whose data the load generator verifies.
+var isUnedited = regexp.MustCompile(`^(KV_)?ledger-`)
 
 // expectRepeated accepts repeated deliveries only from a consumer that the status has warned of. The guarantees exclude
 // that defect of nats-server.
