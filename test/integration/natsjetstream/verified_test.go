@@ -22,6 +22,7 @@ import (
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	k8swait "k8s.io/apimachinery/pkg/util/wait"
 
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
@@ -29,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/agent"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -297,6 +299,43 @@ func TestEvacuationVerifiesStreamsWithoutAResource(t *testing.T) {
 	f.override(evacuation)
 	f.await(evacuation, evacuated)
 	f.expectStored(f.audit, "later", "west", 1)
+}
+
+// See TestMoveOfAnInterestStreamDropsMessages.
+func TestBusyInterestStreamMovesOnlyUnderLimitsRetention(t *testing.T) {
+	f := newScanned(t, 3, 3)
+	f.run(f.user, f.intercept)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	keepBusy := func(js jetstream.JetStream, name string) {
+		f.ok(js.CreateConsumer(ctx, name, jetstream.ConsumerConfig{Durable: "idle"}))
+		f.ok(js.Publish(ctx, name, nil))
+		go k8swait.UntilWithContext(ctx, func(ctx context.Context) { _, _ = js.Publish(ctx, name, nil) }, 10*time.Millisecond)
+	}
+	expectNoGap := func(js jetstream.JetStream, name string) {
+		state := must.Return(js.Stream(t.Context(), name))(t).CachedInfo().State
+		f.Expect(state.Msgs).To(gomega.Equal(state.LastSeq), name)
+	}
+
+	declared := f.createSynced("Stream", "declared", onOrders+"retention: Interest, placement: {cluster: east}")
+	keepBusy(f.js, "declared")
+	f.edit(declared, "replicas: 3", "InterestStreamIdle")
+	f.edit(declared, "replicas: 1, placement: {cluster: west}", "InterestStreamIdle")
+	f.edit(declared, "retention: Limits", synced)
+	f.Eventually(f.js.Stream).WithArguments(ctx, "declared").Should(gomega.HaveField("CachedInfo().Cluster.Name", "west"))
+	expectNoGap(f.js, "declared")
+
+	config := jetstream.StreamConfig{Name: "events", Retention: jetstream.InterestPolicy}
+	f.ok(realnats.CreateStream(ctx, f.audit, config))
+	keepBusy(f.audit, "events")
+	evacuation := f.sample("jetstream-evacuation.yaml")[0]
+	f.await(evacuation, "InterestStreamIdle", "stream events")
+	f.Expect(f.sent(moveRequest)).To(gomega.BeZero())
+
+	config.Retention = jetstream.LimitsPolicy
+	f.ok(f.audit.UpdateStream(ctx, config))
+	f.await(evacuation, evacuated)
+	expectNoGap(f.audit, "events")
 }
 
 func TestBalancerMovesOnlyVerifiedStreams(t *testing.T) {

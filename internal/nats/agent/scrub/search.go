@@ -55,6 +55,10 @@ func (s *scan) outline(r *replica, result Stream) *Outline {
 	after := s.server.Streams[r.id].State
 	o := &Outline{StreamID: r.id, Created: result.Created, Last: after.LastSeq}
 	unrecorded := r.unrecorded(seqset.Between(1, r.before.State.LastSeq))
+	if s.request.OnlyOutlines && r.before.Config.Retention == "interest" {
+		// No known change explains the counts, so the replica may have skipped messages that a consumer awaits.
+		unrecorded = unrecorded.Union(r.skipped.Set())
+	}
 	start := max(after.FirstSeq, 1) - 1
 	if trimmed := r.held.Set().Within(1, start); len(trimmed) > 0 {
 		o.Trimmed = seqset.Between(trimmed[0].First, trimmed[len(trimmed)-1].Last)

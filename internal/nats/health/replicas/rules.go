@@ -99,8 +99,9 @@ func (g Group) Unexplained(c Causes) (servers []string) {
 		isTrimmed := beginsEarlier && r.lacks(other.Contents) && r.beginsLater(other.Contents)
 		isDisplaced := (c.PerSubject > 0 || c.RollUp) && (beginsEarlier || !r.Subjects.below(other.Subjects))
 		isReplayed := hasWitness && slices.Contains(c.Copies, other.Server) && !slices.Contains(c.Copies, r.Server)
+		hadOtherConsumers := c.Interest && !slices.Contains(c.Copies, r.Server) // a copy drops what precedes its consumers
 
-		isExplained := isTrimmed || isDisplaced || isReplayed || c.Interest
+		isExplained := isTrimmed || isDisplaced || isReplayed || hadOtherConsumers
 		if g.lacks(r, other) && !isExplained {
 			servers = append(servers, r.Server)
 		}

@@ -224,7 +224,7 @@ func (v *view) start() Plan {
 	if w := v.checkEnoughServers(); w.Blocks() {
 		return Plan{Wait: w}
 	}
-	if w := v.checkStart(); w.Blocks() {
+	if w := step.First(v.checkStart(), v.checkInterestStreams()); w.Blocks() {
 		return Plan{Wait: w}
 	}
 	if w := v.checkDestinationZones(); w.Blocks() {
@@ -273,6 +273,9 @@ func (v *view) evacuate(entry *v1beta1.RemovalStatus) Plan {
 		early := zones.Enforced(v.Settled) && v.now.Sub(entry.Since.Time) < cordonDelay
 		unmoved := v.groups(func(g settled.PlacedGroup) bool { return g.Includes(entry.Name) && !g.Moving })
 		if !early && len(unmoved) > 0 {
+			if busy := v.checkInterestStreams(); busy.Blocks() {
+				return Plan{Wait: busy}
+			}
 			v.requestScans() // a new stream can involve another server, for which checkLeaders then waits
 			plan.Action = Evacuate
 		}

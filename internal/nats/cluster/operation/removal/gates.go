@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/interest"
 )
 
 var (
@@ -367,4 +368,18 @@ func (v *view) checkReplicaCounts() wait.Wait {
 		return w.With(wait.Do(`If a zone was added, run "nats server cluster step-down" as a system user`))
 	}
 	return w
+}
+
+// checkInterestStreams blocks the evacuation of a busy Interest stream with fewer than three replicas. With more, the
+// consumers move together with the stream, and the replicas that stay show any difference.
+func (v *view) checkInterestStreams() wait.Wait {
+	var busy []string
+	for _, stored := range v.Settled.Servers[v.server.Name].Streams {
+		g := v.Settled.Replicas[settled.Group{Account: stored.Account, Stream: stored.Name}]
+		silence := v.now.Sub(g.On(v.server.Name).LastTime)
+		if stored.Replicas < replicasToCompare && !g.Moving && interest.IsBusy(stored.Retention, stored.Consumers, silence) {
+			busy = append(busy, g.Title)
+		}
+	}
+	return interest.CheckIdle(busy...)
 }

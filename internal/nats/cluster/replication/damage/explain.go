@@ -314,10 +314,13 @@ func (h *history) advance(g replicas.Group, reported []string, now time.Time) re
 	h.position = positionOf(g)
 
 	causes := h.causes
+	others := g.Without(reported).Without(h.late)
 	if !g.IsComparable() { // a replica that is away may be the one that has been copied
+		if causes.Interest { // which would otherwise explain what the copies lack
+			others = others.Without(causes.Copies)
+		}
 		causes.Copies = nil
 	}
-	others := g.Without(reported).Without(h.late)
 	earlier := others
 	earlier.Tolerance = h.baseline
 	h.unsaved = h.unsaved.Join(h.measure(others.Without(earlier.Unexplained(causes))))

@@ -533,6 +533,23 @@ func TestOnlyTheSurplusOfANewReplicaIsExplained(t *testing.T) {
 			refill(l, "c")
 			l.trim(500, 500, 700)
 		}},
+		"the new replica has skipped messages before it got its consumers": {want: suspected, events: func(l *timeline) {
+			l.rules = replicas.Rules{FollowConsumers: true, LeaveGaps: true}
+			l.settle()
+			refill(l, "c")
+			l.rules.Digest++
+			l.leaveGaps(0, 0, 23)
+		}},
+		"the same, while another replica is away": {want: suspected, events: func(l *timeline) {
+			l.rules = replicas.Rules{FollowConsumers: true, LeaveGaps: true}
+			l.settle()
+			refill(l, "c")
+			l.rules.Digest++
+			l.leaveGaps(0, 0, 23)
+			l.servers["b"].isDown = true
+			l.poll(time.Second)
+			l.servers["b"].isDown = false
+		}},
 		"the older replicas differ too": {want: suspected, events: func(l *timeline) {
 			refill(l, "c")
 			l.trim(500, 700, 1)

@@ -36,6 +36,15 @@ func TestMerge(t *testing.T) {
 	}
 }
 
+func TestNextUpdateEndsInterestRetentionBeforeAMove(t *testing.T) {
+	current := parse(t, "num_replicas: 1, retention: interest, placement: {cluster: a}")
+	desired := parse(t, "num_replicas: 3, retention: limits, placement: {cluster: b}")
+
+	if diff := cmp.Diff(current.With(parse(t, "retention: limits")), NextUpdate(current, desired)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
 func TestNextUpdateSeparatesMoves(t *testing.T) {
 	const moved = ", placement: {cluster: b}"
 	current := parse(t, "num_replicas: 3, retention: limits, placement: {cluster: a}")

@@ -50,7 +50,7 @@ func conflicts(c Config) []string {
 
 // NextUpdate returns the next update from current towards desired. A NATS cluster rejects a placement change together
 // with a change of replicas or retention. The stream moves while it has the smaller number of replicas, because only
-// that number is known to fit both placements.
+// that number is known to fit both placements. Interest retention ends before a move, which could lose its messages.
 func NextUpdate(current, desired Config) Config {
 	if desired["placement"] == nil || Same(current, desired, "placement") {
 		return desired
@@ -59,6 +59,9 @@ func NextUpdate(current, desired Config) Config {
 	postponed := Config{"num_replicas": current["num_replicas"], "retention": current["retention"]}
 	if desired.Int("num_replicas") < current.Int("num_replicas") {
 		postponed = Config{"placement": current["placement"]}
+	}
+	if current.Text("retention") == "interest" && !Same(current, desired, "retention") {
+		postponed = Config{"num_replicas": current["num_replicas"], "placement": current["placement"]}
 	}
 
 	next := desired.With(postponed)

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/lifecycle"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/streamscan"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/interest"
 )
 
 // update applies the declared fields and the ownership marker to an existing object.
@@ -45,6 +46,9 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 	}
 
 	if err := s.checkIdle(current, request); err != nil {
+		return nil, err
+	}
+	if err := s.checkCopy(current, request); err != nil {
 		return nil, err
 	}
 
@@ -89,12 +93,28 @@ func (s *session) checkIdle(current *jsapi.Info, request config.Config) error {
 		With(wait.Do("Stop its publishers, and those of its origins, until the resource is synced. Or revert the edit"))
 }
 
+// checkCopy blocks an update that gives a busy Interest stream new replicas. An update that also ends that retention
+// is safe, because NATS applies the new retention first.
+func (s *session) checkCopy(current *jsapi.Info, request config.Config) error {
+	scalesUp := request.Int("num_replicas") > current.Config.Int("num_replicas")
+	copies := !s.IsConsumer() && current.IsClustered() && (scalesUp || changesPlacement(current, request))
+	silence := current.Time.Sub(current.State.LastTime)
+	staysInterest := config.Same(current.Config, request, "retention")
+	if copies && staysInterest && interest.IsBusy(current.Config.Text("retention"), int(current.State.Consumers), silence) {
+		return resource.Blocked(interest.CheckIdle(s.Title())).After(time.Minute)
+	}
+	return nil
+}
+
+func changesPlacement(current *jsapi.Info, request config.Config) bool {
+	return request["placement"] != nil && !config.Same(current.Config, request, "placement")
+}
+
 // removesReplicas reports whether an update can delete the message files of a replica.
 func removesReplicas(current *jsapi.Info, request config.Config) bool {
 	hasFiles := current.State.Messages > 0 && current.Config.Text("storage") != "memory"
 	scalesDown := request.Int("num_replicas") < current.Config.Int("num_replicas")
-	moves := request["placement"] != nil && !config.Same(current.Config, request, "placement")
-	return current.IsClustered() && hasFiles && (scalesDown || moves)
+	return current.IsClustered() && hasFiles && (scalesDown || changesPlacement(current, request))
 }
 
 // verifyRemoval blocks an update that removes replicas until their files have been checked.

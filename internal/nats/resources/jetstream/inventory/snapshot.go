@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/placement"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/interest"
 )
 
 const parallelRequests = 4
@@ -64,6 +65,8 @@ func (s *Snapshot) addAccount(server string, account monitorapi.Account) {
 		if known := s.groups[id]; known != nil {
 			config = known.Config
 		}
+		silence := time.Since(stream.State.LastTime)
+		config.IsBusyInterest = config.IsBusyInterest || interest.IsBusy(from.Retention, stream.State.Consumers, silence)
 		seen := ptr.Deref(stream.Cluster, monitorapi.Group{})
 		config.RaftGroup = cmp.Or(config.RaftGroup, seen.RaftGroup)
 		if len(seen.Replicas)+1 < from.Replicas {

@@ -173,7 +173,7 @@ func (b *balancer) restrict(snapshot *inventory.Snapshot, evacuating bool) {
 		differs := g.Damaged || len(g.Lacking) > 0
 		fixed := refused || differs || (evacuating && !g.Owner.PinsCluster())
 		g.FixedLeader = fixed
-		g.FixedReplicas = fixed
+		g.FixedReplicas = fixed || g.Config.IsBusyInterest
 		g.Tried = b.tried.Has(g.ID)
 	}
 }

@@ -42,6 +42,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/placement"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/streamscan"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/interest"
 )
 
 var (
@@ -454,6 +455,9 @@ func (p *pass) verifyMove(
 	id placement.ID,
 ) wait.Wait {
 	g := lists.FirstOrZero(snapshot.Groups, func(g *placement.Group) bool { return g.ID == id })
+	if g.Config.IsBusyInterest {
+		return interest.CheckIdle("stream " + id.Stream)
+	}
 	if g.Config.InMemory {
 		return wait.Wait{}
 	}

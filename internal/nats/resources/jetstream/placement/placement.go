@@ -91,6 +91,8 @@ type Config struct {
 	Tags     []string
 	MaxBytes int64
 	InMemory bool
+	// IsBusyInterest is true if a copy of the stream could lack messages; see package interest.
+	IsBusyInterest bool
 	// ReplicatedGroups counts the stream and those of its consumers that have several replicas.
 	ReplicatedGroups int64
 	// OwnerUID and OwnerIdentity are the ownership marker.
