@@ -59,8 +59,8 @@ func content(key string, sequence uint64) []byte {
 	return whole
 }
 
-// LastingBlocks returns the contents of the Garage blocks that exist from the creation of each writer's first keys until
-// the end of the run. The arguments are the Name, Writers and First of the Config.
+// LastingBlocks returns the contents of the Garage blocks that exist from the creation of each writer's first keys
+// until the end of the run. The arguments are the Name, Writers and First of the Config.
 func LastingBlocks(name string, writers, first int) (blocks [][]byte) {
 	for writer := range writers {
 		for number := range first {

@@ -100,7 +100,8 @@ func (s *session) checkCopy(current *jsapi.Info, request config.Config) error {
 	copies := !s.IsConsumer() && current.IsClustered() && (scalesUp || changesPlacement(current, request))
 	silence := current.Time.Sub(current.State.LastTime)
 	staysInterest := config.Same(current.Config, request, "retention")
-	if copies && staysInterest && interest.IsBusy(current.Config.Text("retention"), int(current.State.Consumers), silence) {
+	isBusy := interest.IsBusy(current.Config.Text("retention"), int(current.State.Consumers), silence)
+	if copies && staysInterest && isBusy {
 		return resource.Blocked(interest.CheckIdle(s.Title())).After(time.Minute)
 	}
 	return nil
