@@ -260,7 +260,7 @@ func (h *history) noteChanges(g replicas.Group, snap observe.Snapshot, now time.
 	if !h.wasComplete {
 		h.assumeRules(snap)
 	}
-	h.noteOutdated(current, now)
+	h.noteOutdated(g, now)
 }
 
 // assumeRules gives the present rules to the servers that have been away since before the first observation.
@@ -272,18 +272,23 @@ func (h *history) assumeRules(snap observe.Snapshot) {
 	}
 }
 
-// noteOutdated records since when each server has had rules that keep less than those of a current replica.
-func (h *history) noteOutdated(current []replicas.Replica, now time.Time) {
+// noteOutdated records since when each absent server has had rules that keep less than those of a current replica. A
+// server that replies receives the change too, even if it is not current.
+func (h *history) noteOutdated(g replicas.Group, now time.Time) {
 	earlier := h.outdatedAt
 	h.outdatedAt = nil
 	for server, seen := range h.sightings {
-		if !slices.ContainsFunc(current, func(r replicas.Replica) bool { return seen.rules.MayKeepLess(r.Rules) }) {
+		since, wasOutdated := earlier[server]
+		keepsMore := func(r replicas.Replica) bool { return seen.rules.MayKeepLess(r.Rules) }
+		isAbsent := g.On(server).Samples == 0
+		if (!isAbsent && !wasOutdated) || !slices.ContainsFunc(g.Current(), keepsMore) {
 			continue
 		}
+
 		if h.outdatedAt == nil {
 			h.outdatedAt = map[string]time.Time{}
 		}
-		h.outdatedAt[server] = cmp.Or(earlier[server], now)
+		h.outdatedAt[server] = cmp.Or(since, now)
 	}
 }
 

@@ -45,6 +45,8 @@ type stored struct {
 	behind  uint64
 	process string
 	isDown  bool
+	// hasWriteError is true if the server replies, but no replica on it counts as current.
+	hasWriteError bool
 }
 
 // newTimeline returns an old stream with the sequences 1 to 1000 on each server. Nothing has observed it yet.
@@ -89,9 +91,9 @@ func (l *timeline) snapshot() observe.Snapshot {
 			reports = reports[:1]
 		}
 
-		answer := fact.Known(settled.Answer{
-			ServerFacts: settled.ServerFacts{ID: s.process}, JetStreamUp: true, Reports: reports,
-		})
+		facts := settled.ServerFacts{ID: s.process}
+		facts.Health.WriteFailed = s.hasWriteError
+		answer := fact.Known(settled.Answer{ServerFacts: facts, JetStreamUp: true, Reports: reports})
 		if s.isDown {
 			answer = fact.Unknown[settled.Answer]("silent")
 		}
@@ -422,6 +424,13 @@ func TestReturnAfterALiftedLimitPerSubject(t *testing.T) {
 			l.settle()
 			outage(l)
 			l.leaveGaps(0, 1000, 0)
+		}},
+		"it kept running with a write error": {want: healthy, events: func(l *timeline) {
+			l.servers["b"].isDown = false
+			l.servers["b"].hasWriteError = true
+			outage(l)
+			l.servers["b"].hasWriteError = false
+			l.leaveGaps(0, 3, 0)
 		}},
 		"its new disk has replayed the log under the new rules": {want: healthy, events: func(l *timeline) {
 			outage(l)
