@@ -99,7 +99,7 @@ func expectCountersRise(r *run) {
 }
 
 // expectNoSuspicion covers the differences between replicas that have no wait. A server that was away can lack messages
-// of a stream whose settings or consumers have changed, so only the streams that nobody edits fail the run.
+// of a stream whose settings or consumers have changed, so only the unedited streams fail the run.
 func expectNoSuspicion(r *run) {
 	cluster := &natscluster.NatsCluster{}
 	r.Must(r.Client.Get(r.Context(), client.ObjectKey{Namespace: r.Namespace, Name: "demo"}, cluster))
@@ -107,7 +107,7 @@ func expectNoSuspicion(r *run) {
 	for _, suspected := range cluster.Status.SuspectedStreams {
 		r.history.Printf("still suspected: %s", suspected.Message)
 		if isUnedited.MatchString(suspected.Stream) {
-			r.Errorf("the replicas of %s differ, although nobody has edited it", suspected.Stream)
+			r.Errorf("the replicas of %s differ, although no client has edited the stream", suspected.Stream)
 		}
 	}
 }
