@@ -91,6 +91,8 @@ type system struct {
 	replace func(member string) []string
 	// scan returns the arguments with which kubectl makes the servers read all their data, as their schedule would.
 	scan func() []string
+	// attend, if set, returns what the user repeats in the background, even during a fault.
+	attend func(*run) func(context.Context)
 	// rotate, if set, adds what a rotation needs besides the manifests.
 	rotate func(*run)
 	// identify returns the public identity of the credential in a Secret.
@@ -180,7 +182,11 @@ func TestChaos(t *testing.T) {
 	save := r.record(filepath.Join(r.Box.Root, "out", "chaos", name))
 	defer func() { save(fmt.Sprintf("%s, seed %d: %s", *systemName, tier.Seed(), result)) }()
 	guests := &credentials{run: r, issued: map[string]*credential{}}
-	stopWatching := r.inBackground(r.sampleWrites, guests.watch)
+	tasks := []func(context.Context){r.sampleWrites, guests.watch}
+	if r.attend != nil {
+		tasks = append(tasks, r.attend(r))
+	}
+	stopWatching := r.inBackground(tasks...)
 	defer stopWatching()
 
 	if *faults {

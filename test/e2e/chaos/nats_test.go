@@ -74,6 +74,7 @@ func natsSystem() system {
 			request := fmt.Sprint(common.AnnotationVerify, "=", time.Now().Unix())
 			return []string{"annotate", "--overwrite", "natscluster/demo", request}
 		},
+		attend: liftRetentionDuringRemovals,
 		rotate: rotateNATSKeys, identify: natsPublicKey, accepts: natsAccepts,
 	}
 }
@@ -172,10 +173,14 @@ type dialFunc func(network, address string) (net.Conn, error)
 
 func (dial dialFunc) Dial(network, address string) (net.Conn, error) { return dial(network, address) }
 
-func natsAccepts(ctx context.Context, r *run, ip string, secret map[string][]byte) (bool, error) {
+func natsConnect(ctx context.Context, r *run, host string, secret map[string][]byte) (*nats.Conn, error) {
 	dial := dialFunc(func(network, address string) (net.Conn, error) { return r.Cluster.Dial(ctx, network, address) })
-	conn, err := nats.Connect(ip, nats.SetCustomDialer(dial), nats.NoReconnect(), nats.IgnoreDiscoveredServers(),
-		nats.UserCredentialBytes(secret["user.creds"]), nats.Timeout(5*time.Second))
+	return nats.Connect(host, nats.SetCustomDialer(dial), nats.SkipHostLookup(), nats.NoReconnect(),
+		nats.IgnoreDiscoveredServers(), nats.UserCredentialBytes(secret["user.creds"]), nats.Timeout(5*time.Second))
+}
+
+func natsAccepts(ctx context.Context, r *run, ip string, secret map[string][]byte) (bool, error) {
+	conn, err := natsConnect(ctx, r, ip, secret)
 	conn.Close()
 	if errors.Is(err, nats.ErrAuthorization) {
 		return false, nil

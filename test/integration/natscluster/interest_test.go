@@ -4,6 +4,7 @@ package natscluster
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"testing"
 	"time"
@@ -39,19 +40,34 @@ func startPublisher(ctx context.Context, js jetstream.JetStream, subject string)
 	}
 }
 
-// See TestMoveOfAnInterestStreamDropsMessages.
+// See TestMoveOfAnInterestStreamDropsMessages and TestSlowNewReplicaOfAnInterestStreamDropsMessages.
 func TestScaleDownWaitsForABusyInterestStream(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
+	for _, replicas := range []int{1, 3} {
+		t.Run(fmt.Sprint(replicas, " replicas"), func(t *testing.T) {
+			t.Parallel()
+			scaleDownBesideAnInterestStream(t, replicas)
+		})
+	}
+}
+
+func scaleDownBesideAnInterestStream(t *testing.T, replicas int) {
+	t.Helper()
 	p := startPopulated(t, 4)
 	js := p.connect(p.user)
 	defer js.Conn().Close()
 
 	var stream jetstream.Stream
-	p.Eventually(func() string {
-		stream, _ = js.Stream(t.Context(), p.addStream(1).Config.Name)
-		return stream.CachedInfo().Cluster.Leader
-	}).WithPolling(time.Second).Should(gomega.Equal("demo-3"))
+	p.Eventually(func() []string {
+		stream, _ = js.Stream(t.Context(), p.addStream(replicas).Config.Name)
+		placed := stream.CachedInfo().Cluster
+		servers := []string{placed.Leader}
+		for _, follower := range placed.Replicas {
+			servers = append(servers, follower.Name)
+		}
+		return servers
+	}).WithPolling(time.Second).Should(gomega.ContainElement("demo-3"))
 	config := stream.CachedInfo().Config
 	config.Retention = jetstream.InterestPolicy
 	p.Expect(js.UpdateStream(t.Context(), config)).NotTo(gomega.BeNil())
@@ -64,6 +80,8 @@ func TestScaleDownWaitsForABusyInterestStream(t *testing.T) {
 	}).Status.Waits[0]
 	t.Logf("%+v", blocked)
 	p.Expect(blocked.Cause).To(gomega.ContainSubstring(config.Name))
+	p.Expect(blocked.Remedies).To(gomega.ContainElement(
+		gomega.HaveField("Command", []string{"nats", "stream", "edit", "--retention", "limits", "--", config.Name})))
 
 	t.Log("With Limits retention, the stream moves under load.")
 	config.Retention = jetstream.LimitsPolicy

@@ -1,8 +1,9 @@
 // Package interest keeps a stream with Interest retention from being copied while it receives messages.
 //
-// NATS gives a new replica the stream before the stream's consumers. The replica drops the messages that arrive in
-// between, because nothing there is interested in them. Unless most of the future replicas already have the stream, the
-// consumers move only after the copy, so that always happens. See "Defects of nats-server" in
+// NATS gives a new replica the stream before the stream's consumers. The replica waits ten seconds for them, and then
+// drops the messages of its Raft log, because nothing there is interested in them. The consumers follow only once the
+// replica has received that log, which can take longer on a busy stream or server. Unless most of the future replicas
+// already have the stream, the consumers are always too late. See "Defects of nats-server" in
 // docs/reference/nats-limits.md.
 package interest
 
@@ -27,12 +28,18 @@ func IsBusy(retention string, consumers int, silence time.Duration) bool {
 	return retention == "interest" && consumers > 0 && silence < IdleTime
 }
 
-// CheckIdle returns the wait for the busy streams, if there are any.
-func CheckIdle(busy ...string) wait.Wait {
+// CheckIdle returns the wait for the busy streams, if there are any. commands are results of EditRemedy.
+func CheckIdle(busy []string, commands ...wait.Remedy) wait.Wait {
 	cause := "NATS would lose messages while it copies " + msgfmt.Names(busy) + ", because a new replica of an Interest " +
 		"stream drops what arrives before the consumers do"
-	return GateIdle.If(len(busy) > 0, cause).With(
-		wait.Do("Change the retention to Limits until the copy has finished, in the NatsStream if there is one. "+
-			"The stream keeps acknowledged messages meanwhile, so check that it has room"),
-		wait.Do("Or stop the publishers until then. The copy begins ten minutes after the last message"))
+	edit := wait.Do("Change the retention to Limits until the copy has finished, in the NatsStream if there is one. " +
+		"The stream keeps acknowledged messages meanwhile, so check that it has room")
+	stop := wait.Do("Or stop the publishers until then. The copy begins ten minutes after the last message")
+	return GateIdle.If(len(busy) > 0, cause).With(edit).With(commands...).With(stop)
+}
+
+// EditRemedy returns the command that gives Limits retention to a stream without a NatsStream.
+func EditRemedy(account, stream string) wait.Remedy {
+	return wait.Do("If "+stream+" has no NatsStream, change it as a user of account "+account,
+		"nats", "stream", "edit", "--retention", "limits", "--", stream)
 }

@@ -370,16 +370,18 @@ func (v *view) checkReplicaCounts() wait.Wait {
 	return w
 }
 
-// checkInterestStreams blocks the evacuation of a busy Interest stream with fewer than three replicas. With more, the
-// consumers move together with the stream, and the replicas that stay show any difference.
+// checkInterestStreams blocks the evacuation of a busy Interest stream.
 func (v *view) checkInterestStreams() wait.Wait {
 	var busy []string
+	var commands []wait.Remedy
 	for _, stored := range v.Settled.Servers[v.server.Name].Streams {
 		g := v.Settled.Replicas[settled.Group{Account: stored.Account, Stream: stored.Name}]
 		silence := v.now.Sub(g.On(v.server.Name).LastTime)
-		if stored.Replicas < replicasToCompare && !g.Moving && interest.IsBusy(stored.Retention, stored.Consumers, silence) {
+		if !g.Moving && interest.IsBusy(stored.Retention, stored.Consumers, silence) {
 			busy = append(busy, g.Title)
+			commands = append(commands, interest.EditRemedy(stored.Account, stored.Name))
 		}
 	}
-	return interest.CheckIdle(busy...)
+	slices.Sort(busy)
+	return interest.CheckIdle(busy, firstCommands(commands)...)
 }

@@ -22,7 +22,7 @@ func TestBusyInterestStreamIsNotEvacuated(t *testing.T) {
 	}{
 		"one replica":    {replicas: 1, want: true},
 		"two replicas":   {replicas: 2, want: true},
-		"three replicas": {replicas: 3},
+		"three replicas": {replicas: 3, want: true},
 		"idle":           {replicas: 1, silence: interest.IdleTime},
 		"already moving": {replicas: 1, isMoving: true},
 	} {

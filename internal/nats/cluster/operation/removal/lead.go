@@ -24,9 +24,15 @@ var gateLeads = wait.Gate{Name: "LeavingServerLeads", Patience: wait.Brief}
 const (
 	// replicasToCompare is the size from which a stream has a replica besides the leader and the leaving one.
 	replicasToCompare = 3
-	// maxStepDownCommands limits the commands that one wait lists.
-	maxStepDownCommands = 3
+	// maxCommands limits the commands that one wait lists.
+	maxCommands = 3
 )
+
+// firstCommands returns as many commands as one wait lists, and the same ones in every reconcile.
+func firstCommands(commands []wait.Remedy) []wait.Remedy {
+	slices.SortFunc(commands, func(a, b wait.Remedy) int { return strings.Compare(a.Text, b.Text) })
+	return commands[:min(len(commands), maxCommands)]
+}
 
 // followedStreams returns the server's non-empty file streams that another server leads. An evacuation would copy the
 // leader and drop this replica. It leaves out streams that are already moving, and replicas that are known to be
@@ -110,12 +116,9 @@ func (in Input) checkLeaders(server observe.Server, requested []settled.Group) w
 		}
 	}
 
-	slices.SortFunc(commands, func(a, b wait.Remedy) int { return strings.Compare(a.Text, b.Text) })
-	commands = commands[:min(len(commands), maxStepDownCommands)]
-
 	cause := "NATS copies each stream's leader, which may have a damaged block that it has not read, so " +
 		server.Name + " must lead its streams first"
-	return gateLeads.If(len(commands) > 0, cause).With(commands...).With(
+	return gateLeads.If(len(commands) > 0, cause).With(firstCommands(commands)...).With(
 		wait.Do("Or give such accounts the jetstream-stepdown export, or their streams three replicas"),
 		in.trustRemedy(server))
 }

@@ -102,7 +102,7 @@ func (s *session) checkCopy(current *jsapi.Info, request config.Config) error {
 	staysInterest := config.Same(current.Config, request, "retention")
 	isBusy := interest.IsBusy(current.Config.Text("retention"), int(current.State.Consumers), silence)
 	if copies && staysInterest && isBusy {
-		return resource.Blocked(interest.CheckIdle(s.Title())).After(time.Minute)
+		return resource.Blocked(interest.CheckIdle([]string{s.Title()})).After(time.Minute)
 	}
 	return nil
 }

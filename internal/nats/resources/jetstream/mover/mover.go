@@ -456,7 +456,7 @@ func (p *pass) verifyMove(
 ) wait.Wait {
 	g := lists.FirstOrZero(snapshot.Groups, func(g *placement.Group) bool { return g.ID == id })
 	if g.Config.IsBusyInterest {
-		return interest.CheckIdle("stream " + id.Stream)
+		return interest.CheckIdle([]string{"stream " + id.Stream})
 	}
 	if g.Config.InMemory {
 		return wait.Wait{}
