@@ -64,6 +64,7 @@ func natsSystem() system {
 			for _, kind := range ledger.OtherKinds {
 				r.history.Printf("checked %d %s", report.Whole.Count(kind), kind)
 			}
+			expectInterestRetention(r)
 			r.history.Printf("the clients made %d changes to streams and consumers", report.Whole.Count(ledger.Edits))
 			return report
 		},

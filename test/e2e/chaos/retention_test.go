@@ -19,8 +19,8 @@ import (
 )
 
 // liftRetentionDuringRemovals returns the task of a user who gives Limits retention to the Interest streams that a wait
-// names, and changes them back after the scale-down or replacement. The user does not wait for a fault to end, so that
-// evacuations still overlap with faults.
+// names, and changes them back after each evacuation. The user does not wait for a fault to end, so that evacuations
+// still overlap with faults.
 func liftRetentionDuringRemovals(r *run) func(context.Context) {
 	lifted := map[string]bool{}
 	return func(ctx context.Context) {
@@ -33,7 +33,7 @@ func liftRetentionDuringRemovals(r *run) func(context.Context) {
 			lifted[stream] = true // an update can time out and still be applied
 			_ = r.setRetention(ctx, stream, jetstream.LimitsPolicy)
 		}
-		if len(cluster.Status.Removals) > 0 || len(wait.Of(cluster.Status.Waits, "Scaling", "Replacement")) > 0 {
+		if needsLimits(cluster.Status) {
 			return
 		}
 
@@ -44,6 +44,14 @@ func liftRetentionDuringRemovals(r *run) func(context.Context) {
 			}
 		}
 	}
+}
+
+// needsLimits reports whether a scale-down or replacement is running, and has yet to evacuate its present server.
+func needsLimits(status natscluster.NatsClusterStatus) bool {
+	isEvacuated := slices.ContainsFunc(status.Removals, func(entry natscluster.RemovalStatus) bool {
+		return entry.Phase == natscluster.RemovalDeleting || entry.Phase == natscluster.RemovalRejoining
+	})
+	return !isEvacuated && len(status.Removals)+len(wait.Of(status.Waits, "Scaling", "Replacement")) > 0
 }
 
 // streamsToLift returns the streams for which the waits have a command that changes the retention.
@@ -58,11 +66,35 @@ func streamsToLift(waits common.Waits) (streams []string) {
 	return streams
 }
 
-// setRetention changes a stream of the load generator's account, and records the result in the history.
+// setRetention changes a stream's retention, and records the result in the history.
 func (r *run) setRetention(ctx context.Context, name string, retention jetstream.RetentionPolicy) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
+	err := r.withStream(ctx, name, func(js jetstream.JetStream, config jetstream.StreamConfig) error {
+		if config.Retention == retention {
+			return nil
+		}
+		config.Retention = retention
+		_, err := js.UpdateStream(ctx, config)
+		return err
+	})
 
+	r.history.Printf("the user gives %s %s retention (error: %v)", name, retention, err)
+	return err
+}
+
+// expectInterestRetention fails the run if the user has left the verified Interest stream with Limits retention.
+func expectInterestRetention(r *run) {
+	r.Must(r.withStream(r.Context(), "ledger-interest", func(_ jetstream.JetStream, config jetstream.StreamConfig) error {
+		if config.Retention != jetstream.InterestPolicy {
+			r.Errorf("%s still has %s retention", config.Name, config.Retention)
+		}
+		return nil
+	}))
+}
+
+// withStream calls use with the settings of a stream in the load generator's account. Each request has five seconds.
+func (r *run) withStream(
+	ctx context.Context, name string, use func(jetstream.JetStream, jetstream.StreamConfig) error,
+) error {
 	var secret corev1.Secret
 	if err := r.Client.Get(ctx, client.ObjectKey{Namespace: r.Namespace, Name: "ledger"}, &secret); err != nil {
 		return err
@@ -73,18 +105,13 @@ func (r *run) setRetention(ctx context.Context, name string, retention jetstream
 	}
 	defer conn.Close()
 
-	js, err := jetstream.New(conn)
+	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(5*time.Second))
 	if err != nil {
 		return err
 	}
 	stream, err := js.Stream(ctx, name)
-	if err != nil || stream.CachedInfo().Config.Retention == retention {
+	if err != nil {
 		return err
 	}
-
-	config := stream.CachedInfo().Config
-	config.Retention = retention
-	_, err = js.UpdateStream(ctx, config)
-	r.history.Printf("the user gives %s %s retention (error: %v)", name, retention, err)
-	return err
+	return use(js, stream.CachedInfo().Config)
 }

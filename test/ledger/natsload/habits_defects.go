@@ -35,8 +35,10 @@ func (d *defectGuard) allows(p profile, c streamConfig, version string) bool {
 	// An empty mirror's leader skips to the origin's first message without its followers, which fail at the next gap. Any
 	// mirror is empty at times, and a busy origin that removes messages makes such gaps.
 	canBreakMirror := p.isMirrored && removesOldest(c)
+	// The new replicas get the consumers only after the copy, and drop the messages that arrive until then.
+	canDropMessages := p.isScaled && c.Retention == jetstream.InterestPolicy
 
-	return !canHang && !canBreakMirror
+	return !canHang && !canBreakMirror && !canDropMessages
 }
 
 // removesNewest reports whether a file store can remove a message while an older one of its subject stays.

@@ -33,6 +33,7 @@ func TestOnlyEditsThatTriggerADefectAreSkipped(t *testing.T) {
 		"origin keeps all":     {profile: mirrored, to: streamConfig{MaxAge: week, MaxMsgs: unlimited}, want: true},
 		"origin expires":       {profile: mirrored, to: streamConfig{MaxAge: time.Second}, want: false},
 		"origin with a limit":  {profile: mirrored, to: streamConfig{MaxMsgs: 20}, want: false},
+		"scaled with Interest": {profile: profile{isScaled: true}, to: streamConfig{Retention: interest}, want: false},
 		"origin with Interest": {profile: mirrored, to: streamConfig{Retention: interest}, want: false},
 	} {
 		var guard defectGuard

@@ -32,8 +32,8 @@ func IsBusy(retention string, consumers int, silence time.Duration) bool {
 func CheckIdle(busy []string, commands ...wait.Remedy) wait.Wait {
 	cause := "NATS would lose messages while it copies " + msgfmt.Names(busy) + ", because a new replica of an Interest " +
 		"stream drops what arrives before the consumers do"
-	edit := wait.Do("Change the retention to Limits until the copy has finished, in the NatsStream if there is one. " +
-		"The stream keeps acknowledged messages meanwhile, so check that it has room")
+	edit := wait.Do("Change the retention to Limits until the whole operation has finished, in the NatsStream if there " +
+		"is one. Acknowledged messages then count towards the stream's limits, so check that it has room")
 	stop := wait.Do("Or stop the publishers until then. The copy begins ten minutes after the last message")
 	return GateIdle.If(len(busy) > 0, cause).With(edit).With(commands...).With(stop)
 }
