@@ -5,9 +5,7 @@ package natssettled
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -28,88 +26,89 @@ func TestMoveOfAnInterestStreamDropsMessages(t *testing.T) {
 		t.Helper()
 		g := gomega.NewWithT(t)
 		r := start(t, 3, 0)
-		stream, stop := r.startInterestStream(1)
+		r.wait("the servers", healthy)
+		r.mesh()
+		js := r.connect()
+		config := jetstream.StreamConfig{Name: "S", Retention: jetstream.InterestPolicy}
+		stream := must.Return(realnats.CreateStream(t.Context(), js, config))(t)
+		g.Expect(stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: "idle"})).NotTo(gomega.BeNil())
+		r.publishBatch(js, "S")
+
+		var acknowledged uint64
+		var publisher sync.WaitGroup
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		publisher.Go(func() {
+			k8swait.UntilWithContext(ctx, func(ctx context.Context) {
+				if _, err := js.Publish(ctx, "S", nil); err == nil {
+					acknowledged++
+				}
+			}, time.Millisecond)
+		})
 
 		leaving := stream.CachedInfo().Cluster.Leader
 		r.evacuate(leaving)
 		g.Eventually(stream.Info, timeout, pollInterval).WithArguments(t.Context()).Should(gomega.And(
 			gomega.HaveField("Cluster.Leader", gomega.Not(gomega.BeElementOf(leaving, ""))),
 			gomega.HaveField("Cluster.Replicas", gomega.BeEmpty())))
-		acknowledged := stop()
+		stop()
+		publisher.Wait()
 
 		state := must.Return(stream.Info(t.Context()))(t).State
-		t.Logf("%d messages were acknowledged, and %d are stored", acknowledged, state.Msgs)
-		g.Expect(state.Msgs).To(gomega.BeNumerically("<", acknowledged))
+		t.Logf("%d messages were acknowledged, and %d are stored", batchSize+acknowledged, state.Msgs)
+		g.Expect(state.Msgs).To(gomega.BeNumerically("<", batchSize+acknowledged))
 	})
 }
 
-// With three replicas, the same defect needs a new replica that takes ten seconds to receive the Raft log. A busy
-// stream does that on some machines. The test freezes the server, so that it does not depend on the machine.
-func TestSlowNewReplicaOfAnInterestStreamDropsMessages(t *testing.T) {
+// With three replicas, the same defect needs a new server that takes over ten seconds to get the consumers, while many
+// groups move at once. The test freezes that server, so that it does not depend on a slow machine.
+func TestSlowEvacuationOfInterestStreamsDropsMessages(t *testing.T) {
 	onEachVersion(t, func(t *testing.T) {
 		t.Helper()
 		g := gomega.NewWithT(t)
 		r := startWith(t, 4, 0, func(config map[string]any) {
 			config["jetstream"].(map[string]any)["sync_interval"] = "always"
 		})
-		stream, stop := r.startInterestStream(3)
-		g.Eventually(stream.Info, timeout, pollInterval).WithArguments(t.Context()).
-			Should(gomega.HaveField("State.Msgs", gomega.BeNumerically(">", 3000)))
+		r.wait("the servers", healthy)
+		r.mesh()
+		js := r.connect()
 
-		hasStream := func(server *realnats.Server) bool {
-			store := server.Config["jetstream"].(map[string]any)["store_dir"].(string)
-			_, err := os.Stat(filepath.Join(store, "jetstream", realnats.Accounts[0], "streams", "S", "msgs", "1.blk"))
-			return err == nil
-		}
-		spare := r.servers[slices.IndexFunc(r.servers, func(s *realnats.Server) bool { return !hasStream(s) })]
-		r.evacuate(stream.CachedInfo().Cluster.Leader)
-		g.Eventually(hasStream, timeout, pollInterval).WithArguments(spare).Should(gomega.BeTrue())
-		time.Sleep(100 * time.Millisecond) // until it has begun to wait for the consumer
-		must.Succeed(t, spare.Freeze())
-		time.Sleep(11 * time.Second)
-		must.Succeed(t, spare.Thaw())
-
-		acknowledged := stop()
-		replicas := r.wait("the move", func(o settled.Observation, v settled.Verdict) bool {
-			return healthy(o, v) && !v.Replicas[streamS].Moving
-		}).Replicas[streamS]
-		stored := replicas.On(spare.Name)
-		t.Logf("%d messages were acknowledged, and the new replica has %d", acknowledged, stored.Messages.Max)
-		g.Expect(stored.LastSeq.Max).To(gomega.BeNumerically(">=", acknowledged))
-		g.Expect(stored.Messages.Max).To(gomega.BeNumerically("<", acknowledged))
-	})
-}
-
-var streamS = settled.Group{Account: realnats.Accounts[0], Stream: "S"}
-
-// startInterestStream creates the stream S with a consumer that reads nothing. It publishes until stop is called, which
-// returns the number of acknowledged messages.
-func (r peers) startInterestStream(replicas int) (stream jetstream.Stream, stop func() uint64) {
-	r.Helper()
-	r.wait("the servers", healthy)
-	r.mesh()
-	js := r.connect()
-	config := jetstream.StreamConfig{Name: "S", Retention: jetstream.InterestPolicy, Replicas: replicas}
-	stream = must.Return(realnats.CreateStream(r.Context(), js, config))(r.T)
-	must.Return(stream.CreateConsumer(r.Context(), jetstream.ConsumerConfig{Durable: "idle"}))(r.T)
-	r.publishBatch(js, "S")
-
-	acknowledged := uint64(batchSize)
-	var publisher sync.WaitGroup
-	ctx, cancel := context.WithCancel(r.Context())
-	publisher.Go(func() {
-		k8swait.UntilWithContext(ctx, func(ctx context.Context) {
-			if _, err := js.Publish(ctx, "S", nil); err == nil {
-				acknowledged++
+		const streams, consumers, messages = 60, 3, 10
+		for i := range streams {
+			config := jetstream.StreamConfig{Name: fmt.Sprint("S", i), Retention: jetstream.InterestPolicy, Replicas: 3}
+			stream := must.Return(realnats.CreateStream(t.Context(), js, config))(t)
+			for j := range consumers {
+				must.Return(stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: fmt.Sprint("idle", j)}))(t)
 			}
-		}, time.Millisecond)
-	})
+			for range messages {
+				must.Return(js.Publish(t.Context(), config.Name, nil))(t)
+			}
+		}
 
-	return stream, func() uint64 {
-		cancel()
-		publisher.Wait()
-		return acknowledged
-	}
+		leaving, slow := r.servers[2], r.servers[3]
+		store := slow.Config["jetstream"].(map[string]any)["store_dir"].(string)
+		stored := func() ([]string, error) { return filepath.Glob(filepath.Join(store, "jetstream/*/streams/*")) }
+		before := len(must.Return(stored())(t))
+		r.evacuate(leaving.Name)
+		g.Eventually(stored, timeout, pollInterval).Should(gomega.WithTransform(
+			func(dirs []string) int { return len(dirs) }, gomega.BeNumerically(">", before+3)))
+		must.Succeed(t, slow.Freeze())
+		time.Sleep(11 * time.Second)
+		must.Succeed(t, slow.Thaw())
+
+		after := r.wait("the evacuation", func(o settled.Observation, v settled.Verdict) bool {
+			return healthy(o, v) && len(v.Servers[leaving.Name].Streams) == 0
+		})
+		var short []string
+		for id, group := range after.Replicas {
+			replica := group.On(slow.Name)
+			if id.Consumer == "" && replica.Last.Max == messages && replica.Messages.Max < messages {
+				short = append(short, id.Stream)
+			}
+		}
+		t.Logf("%s has skipped messages of %v", slow.Name, short)
+		g.Expect(short).NotTo(gomega.BeEmpty())
+	})
 }
 
 func (r peers) evacuate(server string) {

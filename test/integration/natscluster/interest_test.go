@@ -40,7 +40,7 @@ func startPublisher(ctx context.Context, js jetstream.JetStream, subject string)
 	}
 }
 
-// See TestMoveOfAnInterestStreamDropsMessages and TestSlowNewReplicaOfAnInterestStreamDropsMessages.
+// See TestMoveOfAnInterestStreamDropsMessages and TestSlowEvacuationOfInterestStreamsDropsMessages.
 func TestScaleDownWaitsForABusyInterestStream(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()

@@ -1,10 +1,9 @@
 // Package interest keeps a stream with Interest retention from being copied while it receives messages.
 //
 // NATS gives a new replica the stream before the stream's consumers. The replica waits ten seconds for them, and then
-// drops the messages of its Raft log, because nothing there is interested in them. The consumers follow only once the
-// replica has received that log, which can take longer on a busy stream or server. Unless most of the future replicas
-// already have the stream, the consumers are always too late. See "Defects of nats-server" in
-// docs/reference/nats-limits.md.
+// drops the messages of its Raft log, because nothing there is interested in them. If most of the future replicas
+// already have the stream, the consumers are late only on slow servers that move many groups at once. Otherwise they
+// are always late. See "Defects of nats-server" in docs/reference/nats-limits.md.
 package interest
 
 import (
