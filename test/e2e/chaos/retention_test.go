@@ -22,6 +22,8 @@ import (
 // names, and changes them back after each evacuation. The user does not wait for a fault to end, so that evacuations
 // still overlap with faults.
 func liftRetentionDuringRemovals(r *run) func(context.Context) {
+	expectInterestRetention(r)
+
 	lifted := map[string]bool{}
 	return func(ctx context.Context) {
 		cluster := &natscluster.NatsCluster{}
@@ -81,7 +83,7 @@ func (r *run) setRetention(ctx context.Context, name string, retention jetstream
 	return err
 }
 
-// expectInterestRetention fails the run if the user has left the verified Interest stream with Limits retention.
+// expectInterestRetention fails the run unless the verified Interest stream has that retention now.
 func expectInterestRetention(r *run) {
 	r.Must(r.withStream(r.Context(), "ledger-interest", func(_ jetstream.JetStream, config jetstream.StreamConfig) error {
 		if config.Retention != jetstream.InterestPolicy {

@@ -30,6 +30,9 @@ func TestOnlyEditsThatTriggerADefectAreSkipped(t *testing.T) {
 			want: true,
 		},
 
+		"seal":               {to: streamConfig{Sealed: true}, want: true},
+		"seal after rollups": {from: streamConfig{AllowRollup: true}, to: streamConfig{Sealed: true}, want: false},
+
 		"origin keeps all":     {profile: mirrored, to: streamConfig{MaxAge: week, MaxMsgs: unlimited}, want: true},
 		"origin expires":       {profile: mirrored, to: streamConfig{MaxAge: time.Second}, want: false},
 		"origin with a limit":  {profile: mirrored, to: streamConfig{MaxMsgs: 20}, want: false},
