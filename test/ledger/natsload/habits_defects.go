@@ -21,14 +21,11 @@ type defectGuard struct {
 	// hasRemovedNewest is true if earlier settings could remove the newest of several messages of a subject. The server's
 	// index stays wrong after those settings have changed.
 	hasRemovedNewest bool
-	// hasAllowedRollup is true if the stream's Raft log can contain a rollup.
-	hasAllowedRollup bool
 }
 
 // record notes the settings that the stream has now.
 func (d *defectGuard) record(p profile, c streamConfig) {
 	d.hasRemovedNewest = d.hasRemovedNewest || removesNewest(p, c)
-	d.hasAllowedRollup = d.hasAllowedRollup || c.AllowRollup
 }
 
 // allows reports whether the stream can change to the settings on a server of that version.
@@ -40,8 +37,8 @@ func (d *defectGuard) allows(p profile, c streamConfig, version string) bool {
 	canBreakMirror := p.isMirrored && removesOldest(c)
 	// The new replicas get the consumers only after the copy, and drop the messages that arrive until then.
 	canDropMessages := p.isScaled && c.Retention == jetstream.InterestPolicy
-	// A replica that learns of the seal before it has applied a rollup stops with a write error.
-	canFailRollup := c.Sealed && d.hasAllowedRollup
+	// A new replica of such a stream stops with a write error at a rollup in the Raft log. Each marker is a rollup.
+	canFailRollup := c.Sealed && c.SubjectDeleteMarkerTTL > 0
 
 	return !canHang && !canBreakMirror && !canDropMessages && !canFailRollup
 }

@@ -30,8 +30,8 @@ func TestOnlyEditsThatTriggerADefectAreSkipped(t *testing.T) {
 			want: true,
 		},
 
-		"seal":               {to: streamConfig{Sealed: true}, want: true},
-		"seal after rollups": {from: streamConfig{AllowRollup: true}, to: streamConfig{Sealed: true}, want: false},
+		"seal with rollups": {to: streamConfig{Sealed: true, AllowRollup: true}, want: true},
+		"seal with markers": {to: streamConfig{Sealed: true, SubjectDeleteMarkerTTL: time.Second}, want: false},
 
 		"origin keeps all":     {profile: mirrored, to: streamConfig{MaxAge: week, MaxMsgs: unlimited}, want: true},
 		"origin expires":       {profile: mirrored, to: streamConfig{MaxAge: time.Second}, want: false},
@@ -46,7 +46,8 @@ func TestOnlyEditsThatTriggerADefectAreSkipped(t *testing.T) {
 			t.Errorf("%s: allows = %v, want %v", name, got, test.want)
 		}
 
-		want := test.want || !test.profile.isMirrored // only the defect of mirrors remains
+		isUnfixed := test.profile.isMirrored || test.profile.isScaled || test.to.Sealed
+		want := test.want || !isUnfixed
 		if got := guard.allows(test.profile, test.to, "2.15.4"); got != want {
 			t.Errorf("%s: on 2.15.4, allows = %v, want %v", name, got, want)
 		}
