@@ -50,6 +50,9 @@ func removalWaits(r Report, yieldsTo string, now time.Time) []wait.Wait {
 	}
 
 	w := diagnose(r, r.Removal.Wait, now).With(deferredRestarts(r)...)
+	if w.Gate == observe.GateSettled && observe.IsGivenUp(r.Cluster, r.Removal.Server) {
+		w.Cause = r.Removal.Wait.Cause // the diagnosis would name the lost server, for which the removal does not wait
+	}
 	return operation.Running(queue(w, yieldsTo))
 }
 

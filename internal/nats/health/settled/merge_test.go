@@ -192,6 +192,35 @@ func TestCheck(t *testing.T) {
 	}
 }
 
+// silenced counts the requests to the server that does not answer.
+type silenced struct {
+	polled
+	requests *int
+}
+
+func (s silenced) Varz(ctx context.Context, base string) (monitorapi.Varz, error) {
+	if base == "c" {
+		*s.requests++
+	}
+	return s.polled.Varz(ctx, base)
+}
+
+func TestCheckMergesThePollsOfTheSurvivorsOfALostServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		metas := [][]Member{{behind("b")}, {behind("b")}, {good("b")}} // the group has no member on c
+		api := silenced{polled: polled{metas: metas, count: new(0), dead: true}, requests: new(0)}
+
+		verdict := Check(t.Context(), api, []Target{{Name: "a", At: "a"}, {Name: "b", At: "b"}, {Name: "c", At: "c"}}, true)
+
+		if verdict.Settled || !verdict.SettledExcept(func(server string) bool { return server == "c" }) {
+			t.Errorf("got %+v, want settled except for c", verdict)
+		}
+		if *api.count != len(metas) || *api.requests != 1 {
+			t.Errorf("%d polls sent %d requests to c, want %d and 1", *api.count, *api.requests, len(metas))
+		}
+	})
+}
+
 // clock is a MonitorAPI of one server whose clock was set back after its start.
 type clock struct{ polled }
 

@@ -59,6 +59,8 @@ type reader struct {
 	jetstream bool
 	page      int       // accounts per request
 	health    HealthAPI // nil skips the health checks
+	// silent has the servers that an earlier poll could not read. They are not queried again, which could take seconds.
+	silent map[string]Server
 }
 
 func newReader(api MonitorAPI, jetstream bool) reader {
@@ -89,6 +91,10 @@ func (r reader) observe(ctx context.Context, targets []Target) Observation {
 
 // observeServer returns a complete answer or an unknown one, never a partial result.
 func (r reader) observeServer(ctx context.Context, target Target) Server {
+	if server, isSilent := r.silent[target.Name]; isSilent {
+		return server
+	}
+
 	server := Server{Name: target.Name, ContainerStart: target.ContainerStart}
 	answer, err := r.query(ctx, target)
 	if err == nil {
@@ -325,6 +331,7 @@ func Check(
 	ctx context.Context, api MonitorAPI, targets []Target, jetstream bool, tolerated ...v1beta1.ToleratedDifference,
 ) Verdict {
 	r := newReader(api, jetstream).withHealth()
+	r.silent = map[string]Server{}
 	tolerances := replicas.Tolerances(tolerated)
 	return poll(ctx, func() (Observation, func()) {
 		observed, release := r.observeLeased(ctx, targets)
@@ -335,6 +342,11 @@ func Check(
 		}
 		if !slices.ContainsFunc(observed.Servers, endedEarly) { // the later polls reuse complete health checks
 			r.health = nil
+		}
+		for _, server := range observed.Servers {
+			if _, answers := server.Answer.Get(); !answers {
+				r.silent[server.Name] = server
+			}
 		}
 		return observed, release
 	})
@@ -383,9 +395,14 @@ func (v *Verdict) mayClearSoon() bool {
 	if v.Reason == v1beta1.ReasonGroupsLeaderless || v.Reason == v1beta1.ReasonGroupsCatchingUp {
 		return true
 	}
+	if len(v.Silent) > 0 { // the removal of a lost server needs the other servers to be current
+		responds := func(server string) bool { return !slices.Contains(v.Silent, server) }
+		return slices.ContainsFunc(v.Groups, func(g Unsettled) bool { return slices.ContainsFunc(g.Servers, responds) })
+	}
+
 	endedEarly := func(server string) bool { return v.Servers[server].Health.endedEarly() }
 	mayLag := len(v.Lagging) > 0
-	return len(v.Silent) == 0 && (mayLag || v.HasFindings() || slices.ContainsFunc(v.Unchecked, endedEarly))
+	return mayLag || v.HasFindings() || slices.ContainsFunc(v.Unchecked, endedEarly)
 }
 
 // poll judges the observations that observe returns, each with the function that releases its memory.
