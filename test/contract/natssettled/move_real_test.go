@@ -93,7 +93,7 @@ func TestSlowEvacuationOfInterestStreamsDropsMessages(t *testing.T) {
 		g.Eventually(stored, timeout, pollInterval).Should(gomega.WithTransform(
 			func(dirs []string) int { return len(dirs) }, gomega.BeNumerically(">", before+3)))
 		must.Succeed(t, slow.Freeze())
-		time.Sleep(11 * time.Second)
+		time.Sleep(11 * time.Second) //nolint:forbidigo // the server waits ten seconds for the consumers
 		must.Succeed(t, slow.Thaw())
 
 		after := r.wait("the evacuation", func(o settled.Observation, v settled.Verdict) bool {

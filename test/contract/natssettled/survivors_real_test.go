@@ -52,7 +52,7 @@ func TestBusySurvivorsOfALostServerAreSettled(t *testing.T) {
 	}
 	var problems []string
 	for range checks {
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond) //nolint:forbidigo // each check is a separate sample
 		if v := settled.Check(ctx, monitorapi.Client{}, targets, settled.WithJetStream); !v.SettledExcept(isLost) {
 			problems = append(problems, v.DescribeExcept(isLost))
 		}
