@@ -38,7 +38,7 @@ type Verdict struct {
 	// Groups lists the unhealthy Raft groups, sorted by severity, kind and name.
 	Groups []Unsettled
 	// Lagging names the groups that have a member behind as well as one offline. Groups reports only the latter. While
-	// a target is silent the servers are polled only once, so a busy group can then be listed by mistake.
+	// a target is silent, this alone causes no further poll, so a busy group can then be listed by mistake.
 	Lagging []string
 	// MetaLeader names the server that leads the meta group, which can be in another cluster, or is "".
 	MetaLeader string
