@@ -47,12 +47,12 @@ func TestScaleDownWaitsForABusyInterestStream(t *testing.T) {
 	for _, replicas := range []int{1, 3} {
 		t.Run(fmt.Sprint(replicas, " replicas"), func(t *testing.T) {
 			t.Parallel()
-			scaleDownBesideAnInterestStream(t, replicas)
+			expectScaleDownKeepsInterestMessages(t, replicas)
 		})
 	}
 }
 
-func scaleDownBesideAnInterestStream(t *testing.T, replicas int) {
+func expectScaleDownKeepsInterestMessages(t *testing.T, replicas int) {
 	t.Helper()
 	p := startPopulated(t, 4)
 	js := p.connect(p.user)
