@@ -4,9 +4,9 @@ package natssettled
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,29 +49,15 @@ func TestGroupsThatComeAndGoDoNotUnsettleACluster(t *testing.T) {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer cancel()
-	var created atomic.Int64
-	repeat := func(step func(name string)) {
-		clients.Go(func() {
-			wait.UntilWithContext(ctx, func(context.Context) { step(fmt.Sprint("n", created.Add(1))) }, 10*time.Millisecond)
-		})
-	}
-
 	for range 4 {
-		repeat(func(name string) {
-			_, _ = js.CreateStream(ctx, jetstream.StreamConfig{Name: name, Replicas: 3})
-			_, _ = js.Publish(ctx, name, nil)
-			_ = js.DeleteStream(ctx, name)
-		})
-		repeat(func(name string) {
-			_, _ = js.CreateConsumer(ctx, "ORDERS", jetstream.ConsumerConfig{Durable: name})
-			_ = js.DeleteConsumer(ctx, "ORDERS", name)
-		})
+		clients.Go(func() { createAndDeleteGroups(ctx, js, "ORDERS") })
 	}
-	repeat(func(string) {
+	publish := func(context.Context) {
 		for _, subject := range []string{"ORDERS", "PAIR", "MEMORY", "FULL"} {
 			_, _ = js.Publish(ctx, subject, nil)
 		}
-	})
+	}
+	clients.Go(func() { wait.UntilWithContext(ctx, publish, 10*time.Millisecond) })
 
 	var targets []settled.Target
 	for _, server := range r.servers {
@@ -84,7 +70,26 @@ func TestGroupsThatComeAndGoDoNotUnsettleACluster(t *testing.T) {
 			alarms = append(alarms, fmt.Sprint(v.Message, v.Groups))
 		}
 	}
-	t.Logf("%d checks, %d steps", checks, created.Load())
+	t.Logf("%d checks", checks)
 
 	g.Expect(alarms).To(gomega.BeEmpty())
+}
+
+// createAndDeleteGroups creates and deletes streams, and consumers of the given stream, until ctx ends.
+func createAndDeleteGroups(ctx context.Context, js jetstream.JetStream, stream string) {
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	repeat := func(step func(name string)) {
+		clients.Go(func() { wait.UntilWithContext(ctx, func(context.Context) { step(rand.Text()) }, 10*time.Millisecond) })
+	}
+
+	repeat(func(name string) {
+		_, _ = js.CreateStream(ctx, jetstream.StreamConfig{Name: name, Replicas: 3})
+		_, _ = js.Publish(ctx, name, nil)
+		_ = js.DeleteStream(ctx, name)
+	})
+	repeat(func(name string) {
+		_, _ = js.CreateConsumer(ctx, stream, jetstream.ConsumerConfig{Durable: name})
+		_ = js.DeleteConsumer(ctx, stream, name)
+	})
 }

@@ -20,7 +20,8 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// The removal of a lost server waits for this verdict. It includes the streams that have no replica on that server.
+// The removal of a lost server waits for this verdict. It includes the streams that have no replica on that server, and
+// the groups that clients create and delete meanwhile.
 func TestBusySurvivorsOfALostServerAreSettled(t *testing.T) {
 	tier.FullOnly(t)
 	r := start(t, 4, 0)
@@ -28,7 +29,7 @@ func TestBusySurvivorsOfALostServerAreSettled(t *testing.T) {
 	r.mesh()
 	js := r.connect()
 
-	const streams, checks = 32, 10
+	const streams, checks = 32, 20
 	for i := range streams {
 		must.Return(realnats.CreateStream(t.Context(), js, jetstream.StreamConfig{Name: fmt.Sprint("S", i), Replicas: 3}))(t)
 	}
@@ -38,12 +39,15 @@ func TestBusySurvivorsOfALostServerAreSettled(t *testing.T) {
 	r.wait("new leaders", func(_ settled.Observation, v settled.Verdict) bool { return v.SettledExcept(isLost) })
 
 	ctx, cancel := context.WithCancel(t.Context())
-	var publishers sync.WaitGroup
-	defer publishers.Wait()
+	var clients sync.WaitGroup
+	defer clients.Wait()
 	defer cancel()
 	for i := range streams {
 		publish := func(ctx context.Context) { _, _ = js.Publish(ctx, fmt.Sprint("S", i), nil) }
-		publishers.Go(func() { wait.UntilWithContext(ctx, publish, 10*time.Millisecond) })
+		clients.Go(func() { wait.UntilWithContext(ctx, publish, 10*time.Millisecond) })
+	}
+	for i := range 4 {
+		clients.Go(func() { createAndDeleteGroups(ctx, js, fmt.Sprint("S", i)) })
 	}
 
 	var targets []settled.Target

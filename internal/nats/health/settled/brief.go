@@ -38,7 +38,7 @@ func pollLimit(o Observation, v Verdict) int {
 // one that begins just after this one.
 func (v *Verdict) dropBriefProblems(earlier Verdict) {
 	sameProcesses := maps.EqualFunc(v.Servers, earlier.Servers, func(a, b ServerFacts) bool { return a.ID == b.ID })
-	if !sameProcesses || len(v.Silent)+len(v.Down)+len(earlier.Down) > 0 {
+	if !sameProcesses || len(v.Down)+len(earlier.Down) > 0 {
 		return
 	}
 

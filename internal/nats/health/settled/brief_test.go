@@ -20,6 +20,10 @@ func TestOnlyAProblemThatEveryPollShowsUnsettlesAGroup(t *testing.T) {
 	disputed.Disputed = []string{"a"}
 	withSilent := poll("1", leaderless)
 	withSilent.Silent = []string{"b"}
+	stillSilent := poll("1", other)
+	stillSilent.Silent = []string{"b"}
+	withBoth := poll("1", other)
+	withBoth.Servers["b"] = ServerFacts{ID: "2"}
 	whileDown := poll("1")
 	whileDown.Down = []string{"a"}
 
@@ -36,7 +40,8 @@ func TestOnlyAProblemThatEveryPollShowsUnsettlesAGroup(t *testing.T) {
 		"offline member":      {earlier: poll("1", other), now: poll("1", memberOffline), counts: true},
 		"disputed catch-up":   {earlier: poll("1", other), now: poll("1", disputed), counts: true},
 		"restarted server":    {earlier: poll("1", other), now: poll("2", leaderless), counts: true},
-		"silent server":       {earlier: poll("1", other), now: withSilent, counts: true},
+		"newly silent server": {earlier: withBoth, now: withSilent, counts: true},
+		"long silent server":  {earlier: stillSilent, now: withSilent, counts: false},
 		"server that started": {earlier: whileDown, now: poll("1", leaderless), counts: true},
 	} {
 		tc.now.dropBriefProblems(tc.earlier)

@@ -28,8 +28,8 @@
 // first observed sequence. Where clients create and delete groups, one of them lacks a leader at any instant. While the
 // same processes are up, a stream or consumer therefore counts only if it was unhealthy in every observation. Silent
 // servers, offline members and a missing meta leader come from the last one. If only groups that have just been created
-// are left, Check polls for up to ten seconds. While a server is silent, the later polls merge the reports of the
-// others, because the removal of a lost server needs those to be current.
+// are left, Check polls for up to ten seconds. A silent server does not end the polling, because the removal of a lost
+// server needs the others to be current.
 //
 // An observation is not atomic. A leader change between two requests appears as two leaders or none until the next
 // observation. A group is invisible if the server with its only replica has lost it, or has not loaded it. The health
