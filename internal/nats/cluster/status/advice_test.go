@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/recovery"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
@@ -71,6 +72,22 @@ func TestRemovalOfALostServerNamesThePodThatItWaitsFor(t *testing.T) {
 		if !strings.Contains(got, "describe pod "+test.want) {
 			t.Errorf("%s: got %q, want it to describe Pod %s", name, got, test.want)
 		}
+	}
+}
+
+func TestRemovalThatWaitsForTheSurvivorsDoesNotBlameTheLostServer(t *testing.T) {
+	const cause = "stream A/S has no leader"
+	report := healthy()
+	peer := server("demo-1", true)
+	running(&peer)
+	servers(server("demo-0", podNotReady), peer)(&report)
+	report.Cluster.Status.Removals = []v1beta1.RemovalStatus{{Name: "demo-0", AcceptServerLoss: new(true)}}
+	report.Removal = &removal.Plan{Server: "demo-0", Wait: observe.GateSettled.Closed(cause)}
+
+	got := removalWaits(report, "", now)[0]
+
+	if got.Cause != cause || strings.Contains(fmt.Sprint(got.Members, got.Remedies), "demo-0") {
+		t.Errorf("got %+v, want the cause %q and no advice about demo-0", got, cause)
 	}
 }
 

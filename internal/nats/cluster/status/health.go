@@ -75,13 +75,14 @@ func checkHealth(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
 	return observe.GateReady.If(len(causes) > 0, joinCauses(causes))
 }
 
-// diagnose traces a wait for Settled or Ready to its root cause. It changes only what is reported.
-func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
+// diagnose traces a wait for Settled or Ready to its root cause. It changes only what is reported. The wait does not
+// depend on the exempt servers.
+func diagnose(r Report, w wait.Wait, now time.Time, exempt ...string) wait.Wait {
 	if !slices.Contains([]wait.Gate{observe.GateSettled, observe.GateReady, rollout.GateTargetRevision}, w.Gate) {
 		return w
 	}
 
-	names, causes := affectedServers(r)
+	names, causes := affectedServers(r, exempt)
 	all := func(is func(observe.Server) bool) bool {
 		return len(names) > 0 && lists.All(names, func(name string) bool { return is(r.snapshot().Known().Get(name)) })
 	}
@@ -132,10 +133,13 @@ func joinCauses(causes []string) string {
 }
 
 // affectedServers returns the servers that are not ready and their causes, followed by the others that Settled
-// concerns.
-func affectedServers(r Report) (names, causes []string) {
+// concerns. It leaves out the exempt servers.
+func affectedServers(r Report, exempt []string) (names, causes []string) {
 	var others []string
 	for _, server := range r.snapshot().Known().Running() {
+		if slices.Contains(exempt, server.Name) {
+			continue
+		}
 		if !server.IsServing() {
 			names = append(names, server.Name)
 			causes = append(causes, whyUnready(r, server))

@@ -49,10 +49,11 @@ func removalWaits(r Report, yieldsTo string, now time.Time) []wait.Wait {
 		operation.Step += " " + string(entry.Phase)
 	}
 
-	w := diagnose(r, r.Removal.Wait, now).With(deferredRestarts(r)...)
-	if w.Gate == observe.GateSettled && observe.IsGivenUp(r.Cluster, r.Removal.Server) {
-		w.Cause = r.Removal.Wait.Cause // the diagnosis would name the lost server, for which the removal does not wait
+	var exempt []string
+	if r.Removal.Wait.Gate == observe.GateSettled && observe.IsGivenUp(r.Cluster, r.Removal.Server) {
+		exempt = []string{r.Removal.Server}
 	}
+	w := diagnose(r, r.Removal.Wait, now, exempt...).With(deferredRestarts(r)...)
 	return operation.Running(queue(w, yieldsTo))
 }
 
