@@ -28,8 +28,8 @@ const (
 )
 
 // FormerLeaderFor is how long a NATS server that has returned from a freeze or a partition can act as the leader that
-// it was, and so cause a Misreported finding. It steps down after at most 20 seconds without a quorum, and the rest
-// allows for a busy machine.
+// it was, and so cause a Misreported or Repeated finding. It steps down after at most 20 seconds without a quorum, and
+// the rest allows for a busy machine.
 const FormerLeaderFor = 30 * time.Second
 
 // bySeverity is the order of kinds in a report.
@@ -53,7 +53,7 @@ type Finding struct {
 	Count  uint64 `json:"count"`
 	Detail string `json:"detail"`
 	// At and Endpoint identify the first response that showed the fault. The NATS workload sets only At, and only for
-	// Misreported.
+	// Misreported and for a Repeated delivery during the run.
 	At       time.Time `json:"at,omitzero"`
 	Endpoint string    `json:"endpoint,omitempty"`
 }

@@ -22,23 +22,25 @@ import (
 // An absence takes a server away from its peers. comeBack lets it receive the messages of clients again.
 type absence func(*testing.T, *network, *realnats.Server) (comeBack func())
 
+var absences = map[string]absence{
+	"freeze": func(t *testing.T, _ *network, server *realnats.Server) func() {
+		t.Helper()
+		must.Succeed(t, server.Freeze())
+		return func() { must.Succeed(t, server.Thaw()) }
+	},
+	// After a partition, each TCP connection resumes at its own next retransmission.
+	"partition": func(_ *testing.T, n *network, server *realnats.Server) func() {
+		n.delay(server.Name, everyRoute)
+		return func() { n.delay(server.Name, raftRoute) }
+	},
+}
+
 // This pins a defect of nats-server. See "Defects of nats-server" in docs/reference/nats-limits.md. A leader that
 // returns still subscribes to its stream until it learns of its successor, and refuses updates from its own old state.
 // The chaos test tolerates such refusals only after these two faults.
 func TestReturningLeaderRefusesAnUpdateThatItsSuccessorApplies(t *testing.T) {
 	tier.FullOnly(t)
-	for name, leave := range map[string]absence{
-		"freeze": func(t *testing.T, _ *network, server *realnats.Server) func() {
-			t.Helper()
-			must.Succeed(t, server.Freeze())
-			return func() { must.Succeed(t, server.Thaw()) }
-		},
-		// After a partition, each TCP connection resumes at its own next retransmission.
-		"partition": func(_ *testing.T, n *network, server *realnats.Server) func() {
-			n.delay(server.Name, everyRoute)
-			return func() { n.delay(server.Name, raftRoute) }
-		},
-	} {
+	for name, leave := range absences {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := newNetwork(t)

@@ -4,9 +4,11 @@ import (
 	"io"
 	"testing"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
-func TestOnlyTheEndOfAFreezeOrPartitionExplainsARefusal(t *testing.T) {
+func TestOnlyTheEndOfAFreezeOrPartitionLeavesAFormerLeader(t *testing.T) {
 	const begin, end = time.Minute, 3 * time.Minute
 	for name, c := range map[string]struct {
 		fault Kind
@@ -26,8 +28,32 @@ func TestOnlyTheEndOfAFreezeOrPartitionExplainsARefusal(t *testing.T) {
 		now = end
 		record()
 
-		if got := history.ExplainsRefusal(c.at); got != c.want {
-			t.Errorf("%s: ExplainsRefusal = %v, want %v", name, got, c.want)
+		if got := history.HasFormerLeader(c.at); got != c.want {
+			t.Errorf("%s: HasFormerLeader = %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestFormerLeaderExplainsOneRepeatOfEachConsumer(t *testing.T) {
+	const thaw = time.Minute
+	start := time.Unix(0, 0)
+	history := &History{Log: io.Discard, Elapsed: func() time.Duration { return thaw }}
+	history.Begin(Fault, string(Freeze), "")()
+	repeat := func(stream string, after time.Duration) ledger.Finding {
+		return ledger.Finding{Kind: ledger.Repeated, Stream: stream, Consumer: "C", At: start.Add(thaw + after)}
+	}
+
+	for name, c := range map[string]struct {
+		findings []ledger.Finding
+		want     int
+	}{
+		"one of each consumer":  {findings: []ledger.Finding{repeat("A", 0), repeat("B", 0)}, want: 0},
+		"a consumer goes back":  {findings: []ledger.Finding{repeat("A", 0), repeat("A", time.Second)}, want: 1},
+		"long after the freeze": {findings: []ledger.Finding{repeat("A", time.Minute)}, want: 1},
+		"the parked consumer":   {findings: []ledger.Finding{{Kind: ledger.Repeated}}, want: 1},
+	} {
+		if got := history.UnexplainedRepeats(c.findings, start); len(got) != c.want {
+			t.Errorf("%s: got %v, want %d findings", name, got, c.want)
 		}
 	}
 }

@@ -117,14 +117,12 @@ func expectNoSuspicion(r *run) {
 // isUnedited matches the streams whose data the load generator verifies.
 var isUnedited = regexp.MustCompile(`^(KV_)?ledger-`)
 
-// expectRepeated accepts repeated deliveries only from a consumer that the status has warned of. The guarantees exclude
-// that defect of nats-server.
+// expectRepeated accepts repeated deliveries only from a former leader, or from a consumer that the status has warned
+// of.
 func expectRepeated(r *run, report ledger.Report) {
 	r.history.Printf("%d deliveries repeated", report.Faults[ledger.Repeated])
-	for _, found := range report.Findings {
-		if found.Kind == ledger.Repeated && !r.history.WarnsOfRepeats(found.Stream, found.Consumer) {
-			r.Errorf("no wait has warned of this: %v", found)
-		}
+	for _, found := range r.history.UnexplainedRepeats(report.Findings, time.Now().Add(-r.history.Elapsed())) {
+		r.Errorf("neither a wait nor a former leader explains this: %v", found)
 	}
 }
 
@@ -137,7 +135,7 @@ func expectRefusals(r *run, report ledger.Report) {
 		}
 
 		// The load generator runs on this machine, so it has the same clock.
-		if r.history.ExplainsRefusal(r.history.Elapsed() - time.Since(found.At)) {
+		if r.history.HasFormerLeader(r.history.Elapsed() - time.Since(found.At)) {
 			explained++
 		} else {
 			r.history.Printf("no freeze or partition had just ended: %v", found)

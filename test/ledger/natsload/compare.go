@@ -2,6 +2,7 @@ package natsload
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
@@ -17,6 +18,8 @@ type Delivery struct {
 	Message
 	// Confirmed is true if the server confirmed the consumer's acknowledgement.
 	Confirmed bool
+	// At is when the message arrived.
+	At time.Time
 }
 
 // History is everything known about one stream.
@@ -66,14 +69,16 @@ type findings struct {
 	stream, consumer string
 }
 
-// add names the consumer only in a fault of its own. A fault of the stream then counts once, however many consumers
+func (f *findings) add(kind ledger.Kind, m Message, detail string) { f.Add(f.finding(kind, m, detail)) }
+
+// finding names the consumer only in a fault of its own. A fault of the stream then counts once, however many consumers
 // show it.
-func (f *findings) add(kind ledger.Kind, m Message, detail string) {
+func (f *findings) finding(kind ledger.Kind, m Message, detail string) ledger.Finding {
 	finding := ledger.Finding{Kind: kind, Stream: f.stream, Sequence: m.Sequence, ID: m.ID, Count: 1, Detail: detail}
 	if kind == ledger.Repeated || kind == ledger.Unseen {
 		finding.Consumer = f.consumer
 	}
-	f.Add(finding)
+	return finding
 }
 
 // checkDeliveries reports invalid redeliveries, counts legitimate ones and returns the first delivery of each message.
@@ -86,8 +91,10 @@ func (f *findings) checkDeliveries(h History) (seen []Message, redelivered int) 
 		case !again:
 			seen = append(seen, d.Message)
 		case wasConfirmed && d.Sequence < highest:
-			f.add(ledger.Repeated, d.Message,
+			repeat := f.finding(ledger.Repeated, d.Message,
 				fmt.Sprintf("delivered again after its acknowledgement was confirmed and sequence %d was delivered", highest))
+			repeat.At = d.At
+			f.Add(repeat)
 		default:
 			redelivered++
 		}

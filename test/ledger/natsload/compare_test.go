@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -334,6 +335,16 @@ func TestCompareTally(t *testing.T) {
 	}
 }
 
+func TestRepeatHasTheTimeOfItsOwnDelivery(t *testing.T) {
+	late := Delivery{Message: one, At: time.Unix(60, 0)}
+
+	faults, _ := Compare(History{Acknowledged: all, Stored: all, Delivered: append(got(all...), late)})
+
+	if len(faults) != 1 || !faults[0].At.Equal(late.At) {
+		t.Errorf("got %+v, want one finding at %v", faults, late.At)
+	}
+}
+
 func TestOnlyAConsumersOwnFaultsCountForEachConsumer(t *testing.T) {
 	first := Message{1, "a"}
 	second := Message{2, "b"}
@@ -342,7 +353,7 @@ func TestOnlyAConsumersOwnFaultsCountForEachConsumer(t *testing.T) {
 	for _, consumer := range []string{"prompt", "lagging"} {
 		faults, _ := Compare(History{
 			Stream: "s", Consumer: consumer, Acknowledged: []Message{first, second, lost}, Stored: []Message{first, second},
-			Delivered: []Delivery{{first, true}, {second, true}, {first, true}},
+			Delivered: got(first, second, first),
 		})
 		for _, fault := range faults {
 			all.Add(fault)

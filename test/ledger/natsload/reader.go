@@ -144,7 +144,7 @@ func (r *reader) receive(ctx context.Context, m jetstream.Msg) error {
 	}
 	r.stream.mu.Lock()
 	at := len(r.delivered)
-	r.delivered = append(r.delivered, Delivery{Message: message})
+	r.delivered = append(r.delivered, Delivery{Message: message, At: time.Now()})
 	r.stream.mu.Unlock()
 	r.stream.Seen()
 
