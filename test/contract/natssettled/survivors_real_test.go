@@ -60,6 +60,10 @@ func TestBusySurvivorsOfALostServerAreSettled(t *testing.T) {
 		if v := settled.Check(ctx, monitorapi.Client{}, targets, settled.WithJetStream); !v.SettledExcept(isLost) {
 			problems = append(problems, v.DescribeExcept(isLost))
 		}
+		// An automatic replacement also waits for this.
+		if v := settled.Check(ctx, monitorapi.Client{}, targets[:3], settled.WithJetStream); len(v.Lagging) > 0 {
+			problems = append(problems, fmt.Sprint(v.Lagging, " lag"))
+		}
 	}
 
 	t.Logf("%d of %d checks failed: %q", len(problems), checks, problems)

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -75,19 +76,28 @@ func TestRemovalOfALostServerNamesThePodThatItWaitsFor(t *testing.T) {
 	}
 }
 
-func TestRemovalThatWaitsForTheSurvivorsDoesNotBlameTheLostServer(t *testing.T) {
-	const cause = "stream A/S has no leader"
+func TestRemovalOfLostServersNamesTheSurvivorThatCatchesUp(t *testing.T) {
 	report := healthy()
-	peer := server("demo-1", true)
-	running(&peer)
-	servers(server("demo-0", podNotReady), peer)(&report)
-	report.Cluster.Status.Removals = []v1beta1.RemovalStatus{{Name: "demo-0", AcceptServerLoss: new(true)}}
-	report.Removal = &removal.Plan{Server: "demo-0", Wait: observe.GateSettled.Closed(cause)}
+	survivor := server("demo-1", true)
+	running(&survivor)
+	servers(server("demo-0", podNotReady), survivor, server("demo-2", podNotReady))(&report)
+	for _, name := range []string{"demo-0", "demo-2"} {
+		givenUp := v1beta1.RemovalStatus{Name: name, AcceptServerLoss: new(true)}
+		report.Cluster.Status.Removals = append(report.Cluster.Status.Removals, givenUp)
+	}
+	report.Settled.Settled = false
+	report.Settled.Reason = v1beta1.ReasonServersSilent
+	report.Settled.Silent = []string{"demo-0", "demo-2"}
+	report.Settled.Groups = []settled.Unsettled{
+		{Group: "meta", Reason: v1beta1.ReasonMembersOffline, Servers: []string{"demo-0", "demo-2"}},
+		{Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"demo-1"}},
+	}
+	report.Removal = &removal.Plan{Server: "demo-0", Wait: observe.GateSettled.Closed("lag")}
 
 	got := removalWaits(report, "", now)[0]
 
-	if got.Cause != cause || strings.Contains(fmt.Sprint(got.Members, got.Remedies), "demo-0") {
-		t.Errorf("got %+v, want the cause %q and no advice about demo-0", got, cause)
+	if got.Gate != gateCopied || !slices.Equal(got.Members, []string{"demo-1"}) {
+		t.Errorf("got %+v, want a wait for the copy on demo-1", got)
 	}
 }
 

@@ -27,7 +27,7 @@ var (
 	gateWritable = wait.Gate{Name: "StorageWritable", Reason: v1beta1.ReasonWriteFailed}
 	// gateShutdown waits for a server to move its clients and stop. It ends with the Pod's grace period at the latest.
 	gateShutdown = wait.Gate{Name: "LameDuckEnded", Patience: wait.Measured}
-	// gateCopied waits for stream replicas to catch up while every server is online.
+	// gateCopied waits for stream replicas to catch up on servers that are online.
 	gateCopied = wait.Gate{Name: "StreamsCopied", Patience: wait.Measured}
 )
 
@@ -82,6 +82,9 @@ func diagnose(r Report, w wait.Wait, now time.Time, exempt ...string) wait.Wait 
 		return w
 	}
 
+	if len(exempt) > 0 {
+		r.Settled = r.Settled.Except(func(server string) bool { return slices.Contains(exempt, server) })
+	}
 	names, causes := affectedServers(r, exempt)
 	all := func(is func(observe.Server) bool) bool {
 		return len(names) > 0 && lists.All(names, func(name string) bool { return is(r.snapshot().Known().Get(name)) })
@@ -117,8 +120,12 @@ func withCopies(r Report, w wait.Wait) wait.Wait {
 	if len(r.Settled.Copies) > 0 {
 		receiver := r.snapshot().Known().Get(catchup.Named(r.Cluster, r.Settled).Server)
 		if receiver.PVC != nil && !receiver.PVCTerminating() {
+			when := " while the others are ready"
+			if slices.ContainsFunc(absentPeers(r, receiver.Name).Names(), func(peer string) bool { return isLost(r, peer) }) {
+				when = ". Streams that it shares with a lost server pause until it is back"
+			}
 			remedies = append(remedies, deletePod(r, receiver.Name,
-				"Otherwise check the disk and routes of "+receiver.Name+", and restart it while the others are ready"))
+				"Otherwise check the disk and routes of "+receiver.Name+", and restart it"+when))
 		}
 	}
 

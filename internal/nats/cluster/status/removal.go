@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -50,8 +51,9 @@ func removalWaits(r Report, yieldsTo string, now time.Time) []wait.Wait {
 	}
 
 	var exempt []string
-	if r.Removal.Wait.Gate == observe.GateSettled && observe.IsGivenUp(r.Cluster, r.Removal.Server) {
-		exempt = []string{r.Removal.Server}
+	isGivenUp := func(server string) bool { return observe.IsGivenUp(r.Cluster, server) }
+	if r.Removal.Wait.Gate == observe.GateSettled && isGivenUp(r.Removal.Server) {
+		exempt = lists.Filter(r.snapshot().Known().Names(), isGivenUp)
 	}
 	w := diagnose(r, r.Removal.Wait, now, exempt...).With(deferredRestarts(r)...)
 	return operation.Running(queue(w, yieldsTo))

@@ -27,7 +27,8 @@ func pollLimit(o Observation, v Verdict) int {
 		}
 	}
 
-	if len(v.Groups) == 0 || slices.ContainsFunc(v.Groups, func(g Unsettled) bool { return !isNew[g.Group] }) {
+	groups := v.Except(v.isSilent).Groups
+	if len(groups) == 0 || slices.ContainsFunc(groups, func(g Unsettled) bool { return !isNew[g.Group] }) {
 		return maxPolls
 	}
 	return int(formingTime / pollInterval)

@@ -63,6 +63,13 @@ func TestCheckWaitsLongerOnlyForNewGroups(t *testing.T) {
 	if got := pollLimit(o, Verdict{Groups: []Unsettled{forming}}); got <= maxPolls {
 		t.Errorf("a new group gets %d polls", got)
 	}
+	withLost := Verdict{Known: true, Silent: []string{"b"}, Groups: []Unsettled{
+		{Group: forming.Group, Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a"}},
+		{Group: established.Group, Reason: v1beta1.ReasonMembersOffline, Servers: []string{"b"}},
+	}}
+	if got := pollLimit(o, withLost); got <= maxPolls {
+		t.Errorf("beside a silent server, a new group gets %d polls", got)
+	}
 	for _, groups := range [][]Unsettled{nil, {forming, established}} {
 		if got := pollLimit(o, Verdict{Groups: groups}); got != maxPolls {
 			t.Errorf("%v gets %d polls, want %d", groups, got, maxPolls)

@@ -190,6 +190,19 @@ func (v *Verdict) DescribeExcept(exempt func(server string) bool) string {
 		return v.Message
 	}
 
+	rest := v.Except(exempt)
+	if rest.Settled {
+		return ""
+	}
+	return rest.Message
+}
+
+// Except returns the verdict without the problems that SettledExcept ignores.
+func (v *Verdict) Except(exempt func(server string) bool) Verdict {
+	if !v.Known {
+		return *v
+	}
+
 	other := func(server string) bool { return !exempt(server) }
 	rest := *v
 	rest.Silent = lists.Filter(v.Silent, other)
@@ -198,6 +211,8 @@ func (v *Verdict) DescribeExcept(exempt func(server string) bool) string {
 	}
 	rest.Down = lists.Filter(v.Down, other)
 	rest.WriteFailed = lists.Filter(v.WriteFailed, other)
+	rest.Unchecked = lists.Filter(v.Unchecked, other)
+	rest.Copies = lists.Filter(v.Copies, func(c Copy) bool { return other(c.Server) })
 	rest.Groups = nil
 	for _, group := range v.Groups {
 		group.Servers = lists.Filter(group.Servers, other)
@@ -206,12 +221,12 @@ func (v *Verdict) DescribeExcept(exempt func(server string) bool) string {
 		}
 	}
 
-	_, message := rest.worst(roster{})
-	if unchecked := lists.Filter(v.Unchecked, other); message == "" && len(unchecked) > 0 {
-		return v.DescribeUnchecked(unchecked)
-	}
-	return message
+	rest.Settled = false
+	rest.conclude(roster{}, "the other servers are healthy")
+	return rest
 }
+
+func (v *Verdict) isSilent(server string) bool { return slices.Contains(v.Silent, server) }
 
 // MissingRoutes returns a message for each responding server with too few routes, ignoring the server named except.
 // Without JetStream this is the only sign of a partition.

@@ -396,8 +396,7 @@ func (v *Verdict) mayClearSoon() bool {
 		return true
 	}
 	if len(v.Silent) > 0 { // the removal of a lost server needs the other servers to be current
-		responds := func(server string) bool { return !slices.Contains(v.Silent, server) }
-		return slices.ContainsFunc(v.Groups, func(g Unsettled) bool { return slices.ContainsFunc(g.Servers, responds) })
+		return len(v.Except(v.isSilent).Groups) > 0
 	}
 
 	endedEarly := func(server string) bool { return v.Servers[server].Health.endedEarly() }

@@ -282,7 +282,7 @@ func TestDecide(t *testing.T) {
 		},
 		"last server not yet confirmed": {
 			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
-				unsettled("behind", nil, settled.Unsettled{Servers: []string{"demo-1"}}),
+				unsettled("behind", nil, lagging("demo-1")),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"})),
 			want: want{gates: []gate{{Name: "Settled", Why: "1 Raft group has a member on demo-1 that is not current"}},
 				journal: &v1beta1.RolloutStatus{
@@ -303,7 +303,7 @@ func TestDecide(t *testing.T) {
 		"a journalled server that is down gets a newer target while the others are healthy": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
-				unsettled("m", []string{"demo-2"}, settled.Unsettled{Servers: []string{"demo-2"}})),
+				unsettled("m", []string{"demo-2"}, lagging("demo-2"))),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
@@ -311,7 +311,7 @@ func TestDecide(t *testing.T) {
 		"a journalled server that is down waits while another is behind": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
-				unsettled("m", []string{"demo-2"}, settled.Unsettled{Servers: []string{"demo-2", "demo-0"}})),
+				unsettled("m", []string{"demo-2"}, lagging("demo-2", "demo-0"))),
 			want: want{
 				next:  restart("demo-2"),
 				gates: []gate{{Name: "Settled", Why: "1 Raft group has a member on demo-0 that is not current"}},
@@ -1311,4 +1311,8 @@ func TestNameConflictBlocksOnlyHealthyServers(t *testing.T) {
 	if done := Decide(newInput(conflict, begun, updated), now); done.Journal != nil {
 		t.Errorf("the last step does not end: %+v", done.Journal)
 	}
+}
+
+func lagging(servers ...string) settled.Unsettled {
+	return settled.Unsettled{Reason: v1beta1.ReasonGroupsCatchingUp, Servers: servers}
 }
