@@ -53,7 +53,7 @@ type Finding struct {
 	Count  uint64 `json:"count"`
 	Detail string `json:"detail"`
 	// At and Endpoint identify the first response that showed the fault. The NATS workload sets only At, and only for
-	// Misreported and for a Repeated delivery during the run.
+	// Misreported and for a message that was Repeated once, to a reader that keeps its inbox.
 	At       time.Time `json:"at,omitzero"`
 	Endpoint string    `json:"endpoint,omitempty"`
 }

@@ -9,8 +9,8 @@ import (
 // recordedWithin is the most time between the end of a fault and its entry in the history.
 const recordedWithin = 5 * time.Second
 
-// HasFormerLeader reports whether a NATS server can have acted, at that elapsed time, as the leader that it was before a
-// freeze or a partition. On plain servers, TestReturningLeaderRefusesAnUpdateThatItsSuccessorApplies and
+// HasFormerLeader reports whether a NATS server can have acted, at that elapsed time, as the leader that it was before
+// a freeze or a partition. On plain servers, TestReturningLeaderRefusesAnUpdateThatItsSuccessorApplies and
 // TestReturningLeaderDeliversAnAcknowledgedMessageAgain reproduce what it then does.
 func (h *History) HasFormerLeader(at time.Duration) bool {
 	from, to := at-ledger.FormerLeaderFor, at+recordedWithin

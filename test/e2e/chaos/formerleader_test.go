@@ -50,7 +50,7 @@ func TestFormerLeaderExplainsOneRepeatOfEachConsumer(t *testing.T) {
 		"one of each consumer":  {findings: []ledger.Finding{repeat("A", 0), repeat("B", 0)}, want: 0},
 		"a consumer goes back":  {findings: []ledger.Finding{repeat("A", 0), repeat("A", time.Second)}, want: 1},
 		"long after the freeze": {findings: []ledger.Finding{repeat("A", time.Minute)}, want: 1},
-		"the parked consumer":   {findings: []ledger.Finding{{Kind: ledger.Repeated}}, want: 1},
+		"without a time":        {findings: []ledger.Finding{{Kind: ledger.Repeated}}, want: 1},
 	} {
 		if got := history.UnexplainedRepeats(c.findings, start); len(got) != c.want {
 			t.Errorf("%s: got %v, want %d findings", name, got, c.want)

@@ -18,7 +18,7 @@ type Delivery struct {
 	Message
 	// Confirmed is true if the server confirmed the consumer's acknowledgement.
 	Confirmed bool
-	// At is when the message arrived.
+	// At is when the message arrived. It is set only if the reader keeps its inbox, so that a delivery can be late.
 	At time.Time
 }
 
@@ -84,6 +84,8 @@ func (f *findings) finding(kind ledger.Kind, m Message, detail string) ledger.Fi
 // checkDeliveries reports invalid redeliveries, counts legitimate ones and returns the first delivery of each message.
 func (f *findings) checkDeliveries(h History) (seen []Message, redelivered int) {
 	confirmed := map[Message]bool{}
+	timesRepeated := map[uint64]int{}
+	var repeats []ledger.Finding
 	var highest uint64
 	for _, d := range h.Delivered {
 		wasConfirmed, again := confirmed[d.Message]
@@ -94,12 +96,20 @@ func (f *findings) checkDeliveries(h History) (seen []Message, redelivered int) 
 			repeat := f.finding(ledger.Repeated, d.Message,
 				fmt.Sprintf("delivered again after its acknowledgement was confirmed and sequence %d was delivered", highest))
 			repeat.At = d.At
-			f.Add(repeat)
+			repeats = append(repeats, repeat)
+			timesRepeated[d.Sequence]++
 		default:
 			redelivered++
 		}
 		confirmed[d.Message] = wasConfirmed || d.Confirmed
 		highest = max(highest, d.Sequence)
+	}
+
+	for _, repeat := range repeats {
+		if timesRepeated[repeat.Sequence] > 1 { // they become one finding, which no single moment explains
+			repeat.At = time.Time{}
+		}
+		f.Add(repeat)
 	}
 	return seen, redelivered
 }

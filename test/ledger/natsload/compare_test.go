@@ -335,13 +335,16 @@ func TestCompareTally(t *testing.T) {
 	}
 }
 
-func TestRepeatHasTheTimeOfItsOwnDelivery(t *testing.T) {
+func TestOnlyASingleRepeatHasATime(t *testing.T) {
 	late := Delivery{Message: one, At: time.Unix(60, 0)}
+	for repeats, want := range map[int]time.Time{1: late.At, 2: {}} {
+		delivered := append(got(all...), slices.Repeat([]Delivery{late}, repeats)...)
 
-	faults, _ := Compare(History{Acknowledged: all, Stored: all, Delivered: append(got(all...), late)})
+		faults, _ := Compare(History{Acknowledged: all, Stored: all, Delivered: delivered})
 
-	if len(faults) != 1 || !faults[0].At.Equal(late.At) {
-		t.Errorf("got %+v, want one finding at %v", faults, late.At)
+		if len(faults) != 1 || !faults[0].At.Equal(want) {
+			t.Errorf("%d repeats: got %+v, want one finding at %v", repeats, faults, want)
+		}
 	}
 }
 

@@ -142,9 +142,14 @@ func (r *reader) receive(ctx context.Context, m jetstream.Msg) error {
 	if err != nil {
 		return err
 	}
+	delivery := Delivery{Message: message}
+	if r.pace == continuous {
+		delivery.At = time.Now()
+	}
+
 	r.stream.mu.Lock()
 	at := len(r.delivered)
-	r.delivered = append(r.delivered, Delivery{Message: message, At: time.Now()})
+	r.delivered = append(r.delivered, delivery)
 	r.stream.mu.Unlock()
 	r.stream.Seen()
 
