@@ -10,11 +10,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"strings"
 	"time"
 
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -22,6 +25,7 @@ import (
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/cluster/images"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework/clients"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
@@ -83,8 +87,7 @@ func (s *Scenario) Run(ctx context.Context) (reports []ledger.Report, err error)
 	if err != nil {
 		return reports, err
 	}
-	s.Logf("restoring again, which must refuse to overwrite the data")
-	return reports, s.holdfast(ctx, 2, "DATA LOSS", "restore", "-f", restoreSample)
+	return reports, s.restoreOverNewData(ctx)
 }
 
 func (s *Scenario) createDestination(ctx context.Context) error {
@@ -197,6 +200,40 @@ func (s *Scenario) verify(ctx context.Context) (reports []ledger.Report, err err
 		reports = append(reports, report)
 	}
 	return reports, err
+}
+
+// restoreOverNewData publishes a message first, because a restore needs no consent while the data is as in the backup.
+func (s *Scenario) restoreOverNewData(ctx context.Context) error {
+	s.Logf("publishing a message and restoring again, which must refuse to overwrite it")
+	dial := func(network, address string) (net.Conn, error) { return s.Cluster.Dial(ctx, network, address) }
+	conn, err := nats.Connect("demo."+namespace+".svc.cluster.local",
+		nats.SetCustomDialer(clients.Dialer(dial)), nats.SkipHostLookup())
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+
+	js, err := jetstream.New(conn)
+	if err != nil {
+		return err
+	}
+	ack, err := js.Publish(ctx, "ledger.ledger.0", []byte("after the restore"))
+	if err != nil {
+		return err
+	}
+
+	if err := s.holdfast(ctx, 2, "DATA LOSS", "restore", "-f", restoreSample); err != nil {
+		return err
+	}
+
+	stream, err := js.Stream(ctx, ack.Stream)
+	if err != nil {
+		return err
+	}
+	if _, err := stream.GetMsg(ctx, ack.Sequence); err != nil {
+		return fmt.Errorf("reading the new message after the refused restore: %w", err)
+	}
+	return nil
 }
 
 func (s *Scenario) apply(ctx context.Context, sample string) error {
