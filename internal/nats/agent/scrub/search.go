@@ -25,7 +25,8 @@ type Outline struct {
 	Trimmed seqset.Set `json:"trimmed,omitempty"`
 	// Last was its last sequence once the files had been read.
 	Last uint64 `json:"last"`
-	// Unrecorded is the packed set of sequences that the files have neither as stored, nor as deleted or skipped.
+	// Unrecorded is the packed set of sequences that the files have neither as stored, nor as deleted or skipped. The
+	// deletion record that only keeps the last sequence does not count.
 	Unrecorded []byte `json:"unrecorded,omitempty"`
 	// IsCoarse is true if those were too many, so that the set has only the gaps between two files.
 	IsCoarse bool `json:"coarse,omitempty"`
@@ -54,7 +55,8 @@ func (s *scan) outline(r *replica, result Stream) *Outline {
 
 	after := s.server.Streams[r.id].State
 	o := &Outline{StreamID: r.id, Created: result.Created, Last: after.LastSeq}
-	unrecorded := r.unrecorded(seqset.Between(1, r.before.State.LastSeq))
+	markers := r.markers.Set().Within(1, r.before.State.LastSeq)
+	unrecorded := r.unrecorded(seqset.Between(1, r.before.State.LastSeq)).Union(markers)
 	if s.request.OnlyOutlines && r.before.Config.Retention == "interest" {
 		// No known change explains the counts, so the replica may have skipped messages that a consumer awaits.
 		unrecorded = unrecorded.Union(r.skipped.Set())
@@ -62,8 +64,6 @@ func (s *scan) outline(r *replica, result Stream) *Outline {
 	start := max(after.FirstSeq, 1) - 1
 	if trimmed := r.held.Set().Within(1, start); len(trimmed) > 0 {
 		o.Trimmed = seqset.Between(trimmed[0].First, trimmed[len(trimmed)-1].Last)
-	} else { // a server that has lost all its messages keeps its sequence by recording the deletion of the last
-		unrecorded = unrecorded.Union(r.deleted.Set().Within(start, start))
 	}
 	o.Unrecorded = unrecorded.Pack()
 

@@ -35,6 +35,9 @@ type replica struct {
 	visit func(excuse.Message)
 
 	held, deleted, skipped seqset.Builder
+	// markers has the deletion records that precede every message from their sequence on. A server writes one to keep
+	// its last sequence when it has removed its newest block, and also when it has lost that block.
+	markers seqset.Builder
 	// lastDeleted is the highest sequence with a deletion record, among those that existed before the read.
 	lastDeleted uint64
 	// latest is the highest sequence of a message so far. inHole is true if corrupt bytes have followed it.
@@ -273,6 +276,9 @@ func (r *replica) addBlock(number int, records []record) {
 			r.skipped.Add(found.sequence, found.sequence)
 		case tombstone:
 			r.deleted.Add(found.sequence, found.sequence)
+			if found.sequence > r.latest {
+				r.markers.Add(found.sequence, found.sequence)
+			}
 			if found.sequence <= r.before.State.LastSeq {
 				r.lastDeleted = max(r.lastDeleted, found.sequence)
 			}
