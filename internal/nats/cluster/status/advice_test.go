@@ -78,26 +78,37 @@ func TestRemovalOfALostServerNamesThePodThatItWaitsFor(t *testing.T) {
 
 func TestRemovalOfLostServersNamesTheSurvivorThatCatchesUp(t *testing.T) {
 	report := healthy()
-	survivor := server("demo-1", true)
-	running(&survivor)
-	servers(server("demo-0", podNotReady), survivor, server("demo-2", podNotReady))(&report)
-	for _, name := range []string{"demo-0", "demo-2"} {
-		givenUp := v1beta1.RemovalStatus{Name: name, AcceptServerLoss: new(true)}
+	all := []observe.Server{server("demo-0", podNotReady), server("demo-1", podNotReady)}
+	for _, lost := range all {
+		givenUp := v1beta1.RemovalStatus{Name: lost.Name, AcceptServerLoss: new(true)}
 		report.Cluster.Status.Removals = append(report.Cluster.Status.Removals, givenUp)
 	}
+	for _, name := range []string{"demo-2", "demo-3", "demo-4"} {
+		survivor := server(name, true)
+		running(&survivor)
+		all = append(all, survivor)
+	}
+	servers(all...)(&report)
 	report.Settled.Settled = false
 	report.Settled.Reason = v1beta1.ReasonServersSilent
-	report.Settled.Silent = []string{"demo-0", "demo-2"}
+	report.Settled.Silent = []string{"demo-0", "demo-1"}
 	report.Settled.Groups = []settled.Unsettled{
-		{Group: "meta", Reason: v1beta1.ReasonMembersOffline, Servers: []string{"demo-0", "demo-2"}},
-		{Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"demo-1"}},
+		{Group: "meta", Reason: v1beta1.ReasonMembersOffline, Servers: []string{"demo-0", "demo-1"}},
+		{Group: "stream A/PAIR", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"demo-3"}},
+		{Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"demo-2"}},
 	}
-	report.Removal = &removal.Plan{Server: "demo-0", Wait: observe.GateSettled.Closed("lag")}
+	report.Removal = &removal.Plan{
+		Server: "demo-0", Wait: observe.GateSettled.Closed("lag"), Leaderless: []string{"stream A/PAIR"},
+	}
 
 	got := removalWaits(report, "", now)[0]
 
-	if got.Gate != gateCopied || !slices.Equal(got.Members, []string{"demo-1"}) {
-		t.Errorf("got %+v, want a wait for the copy on demo-1", got)
+	if got.Gate != gateCopied || !slices.Equal(got.Members, []string{"demo-2"}) {
+		t.Errorf("got %+v, want a wait for the copy on demo-2", got)
+	}
+	restart := restartReceiver(report, "demo-2").Text
+	if !strings.Contains(restart, "while all but the lost servers are ready") {
+		t.Errorf("restart = %q, want it to wait for the other survivors", restart)
 	}
 }
 

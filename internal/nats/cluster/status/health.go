@@ -120,17 +120,22 @@ func withCopies(r Report, w wait.Wait) wait.Wait {
 	if len(r.Settled.Copies) > 0 {
 		receiver := r.snapshot().Known().Get(catchup.Named(r.Cluster, r.Settled).Server)
 		if receiver.PVC != nil && !receiver.PVCTerminating() {
-			when := " while the others are ready"
-			if slices.ContainsFunc(absentPeers(r, receiver.Name).Names(), func(peer string) bool { return isLost(r, peer) }) {
-				when = ". Streams that it shares with a lost server pause until it is back"
-			}
-			remedies = append(remedies, deletePod(r, receiver.Name,
-				"Otherwise check the disk and routes of "+receiver.Name+", and restart it"+when))
+			remedies = append(remedies, restartReceiver(r, receiver.Name))
 		}
 	}
 
 	w.Remedies = slices.Concat(remedies, w.Remedies)
 	return w.Measuring(r.Settled.Copies.Measure())
+}
+
+// restartReceiver returns the restart of a server whose copy stands still. It has to wait for the peers that can return.
+func restartReceiver(r Report, server string) wait.Remedy {
+	check := "Otherwise check the disk and routes of " + server
+	if slices.ContainsFunc(absentPeers(r, server).Names(), func(peer string) bool { return isLost(r, peer) }) {
+		return deletePod(r, server, check+", and restart it while all but the lost servers are ready. "+
+			"Streams and the JetStream API can pause until it is back")
+	}
+	return deletePod(r, server, check+", and restart it while the others are ready")
 }
 
 // joinCauses keeps a condition short when each server's cause quotes its log. status.servers has all the causes.

@@ -54,6 +54,7 @@ func removalWaits(r Report, yieldsTo string, now time.Time) []wait.Wait {
 	isGivenUp := func(server string) bool { return observe.IsGivenUp(r.Cluster, server) }
 	if r.Removal.Wait.Gate == observe.GateSettled && isGivenUp(r.Removal.Server) {
 		exempt = lists.Filter(r.snapshot().Known().Names(), isGivenUp)
+		r.Settled = *r.Settled.IgnoringGroups(r.Removal.Leaderless)
 	}
 	w := diagnose(r, r.Removal.Wait, now, exempt...).With(deferredRestarts(r)...)
 	return operation.Running(queue(w, yieldsTo))

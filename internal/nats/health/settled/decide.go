@@ -339,6 +339,13 @@ func (v *Verdict) IgnoringDisputes() *Verdict {
 	return &next
 }
 
+// IgnoringGroups returns the verdict for SettledExcept as if the named groups were healthy.
+func (v *Verdict) IgnoringGroups(names []string) *Verdict {
+	next := *v
+	next.Groups = lists.Filter(v.Groups, func(g Unsettled) bool { return !slices.Contains(names, g.Group) })
+	return &next
+}
+
 // IgnoringUnchecked returns the verdict for SettledExcept as if Unchecked were empty. It is for steps that restore
 // redundancy, and for those that report Unchecked separately.
 func (v *Verdict) IgnoringUnchecked() *Verdict {

@@ -72,6 +72,9 @@ type Plan struct {
 	Wait wait.Wait
 	// NeededForQuorum lists the members of the groups that lack a replica, or will lack one without Server.
 	NeededForQuorum []string
+	// Leaderless lists the groups that have lost their quorum with Server. They can elect a leader only after the
+	// removal, so it does not wait for them.
+	Leaderless []string
 	// Finished is true if this plan completes the server's removal or replacement.
 	Finished bool
 }
@@ -102,6 +105,7 @@ func Decide(in Input, now metav1.Time) Plan {
 		plan = v.step()
 		plan.Server = v.server.Name
 		plan.NeededForQuorum = v.neededForQuorum()
+		plan.Leaderless = v.leaderless()
 	} else {
 		plan.Server = v.spare
 		v.spare = "" // the spare, if any, becomes surplus

@@ -87,6 +87,21 @@ func (v *view) groupsOnServer() []string {
 	return v.groups(func(g settled.PlacedGroup) bool { return g.Includes(v.server.Name) })
 }
 
+// leaderless returns Plan.Leaderless.
+func (v *view) leaderless() (names []string) {
+	if !v.isLost(v.server.Name) {
+		return nil
+	}
+
+	affected := v.groupsOnServer()
+	for _, g := range v.Settled.Groups {
+		if g.Reason == v1beta1.ReasonGroupsLeaderless && slices.Contains(affected, g.Group) {
+			names = append(names, g.Group)
+		}
+	}
+	return names
+}
+
 // neededForQuorum returns Plan.NeededForQuorum. An evacuation with no destination drops the leaving server's replica.
 func (v *view) neededForQuorum() []string {
 	var names []string
@@ -233,11 +248,7 @@ func (v *view) checkHealth() wait.Wait {
 	verdict = *verdict.IgnoringUnchecked()
 	switch {
 	case v.isLost(v.server.Name):
-		// A group that lost its quorum with the server can elect a leader only after the removal.
-		affected := v.groupsOnServer()
-		verdict.Groups = slices.DeleteFunc(slices.Clone(verdict.Groups), func(g settled.Unsettled) bool {
-			return g.Reason == v1beta1.ReasonGroupsLeaderless && slices.Contains(affected, g.Group)
-		})
+		verdict = *verdict.IgnoringGroups(v.leaderless())
 	case unchecked.Blocks() && verdict.SettledExcept(v.exempt):
 		return unchecked
 	case v.checkStreamsListed().Blocks():
