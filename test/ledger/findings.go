@@ -52,10 +52,13 @@ type Finding struct {
 	// Count is the number of affected increments for a counter, and 1 otherwise.
 	Count  uint64 `json:"count"`
 	Detail string `json:"detail"`
-	// At and Endpoint identify the first response that showed the fault. The NATS workload sets only At, and only for
-	// Misreported and for a message that was Repeated once, to a reader that keeps its inbox.
+	// At and Endpoint identify the first response that showed the fault. The NATS workload sets only At: for
+	// Misreported, and to the last delivery of a message that was Repeated to a reader.
 	At       time.Time `json:"at,omitzero"`
 	Endpoint string    `json:"endpoint,omitempty"`
+	// FirstDeliveredAt is set only if the repeat can be a late delivery: it is the only one of its message, and the
+	// reader keeps its inbox.
+	FirstDeliveredAt time.Time `json:"firstDeliveredAt,omitzero"`
 }
 
 // Findings is a deduplicated set of faults. The zero value is empty.

@@ -18,7 +18,7 @@ type Delivery struct {
 	Message
 	// Confirmed is true if the server confirmed the consumer's acknowledgement.
 	Confirmed bool
-	// At is when the message arrived. It is set only if the reader keeps its inbox, so that a delivery can be late.
+	// At is when the message arrived.
 	At time.Time
 }
 
@@ -27,6 +27,9 @@ type History struct {
 	Stream string
 	// Consumer is the one whose deliveries are in Delivered.
 	Consumer string
+	// KeepsInbox is true if its reader keeps a pull request open. It can then receive a redelivery that the server sent
+	// before it confirmed the acknowledgement.
+	KeepsInbox bool
 	// RemovesConsumed is true for a work queue or an Interest stream, in which a delivered message need not stay.
 	RemovesConsumed bool
 	// Acknowledged are the messages with the sequence of their acknowledgement, in the order they were sent.
@@ -83,21 +86,25 @@ func (f *findings) finding(kind ledger.Kind, m Message, detail string) ledger.Fi
 
 // checkDeliveries reports invalid redeliveries, counts legitimate ones and returns the first delivery of each message.
 func (f *findings) checkDeliveries(h History) (seen []Message, redelivered int) {
+	firstAt := map[Message]time.Time{}
 	confirmed := map[Message]bool{}
-	timesRepeated := map[uint64]int{}
-	var repeats []ledger.Finding
+	repeats := map[Message]ledger.Finding{}
 	var highest uint64
 	for _, d := range h.Delivered {
 		wasConfirmed, again := confirmed[d.Message]
+		mayPrecedeConfirmation := h.KeepsInbox && d.Sequence == highest
 		switch {
 		case !again:
 			seen = append(seen, d.Message)
-		case wasConfirmed && d.Sequence < highest:
+			firstAt[d.Message] = d.At
+		case wasConfirmed && !mayPrecedeConfirmation:
 			repeat := f.finding(ledger.Repeated, d.Message,
 				fmt.Sprintf("delivered again after its acknowledgement was confirmed and sequence %d was delivered", highest))
 			repeat.At = d.At
-			repeats = append(repeats, repeat)
-			timesRepeated[d.Sequence]++
+			if _, wasRepeated := repeats[d.Message]; h.KeepsInbox && !wasRepeated {
+				repeat.FirstDeliveredAt = firstAt[d.Message]
+			}
+			repeats[d.Message] = repeat
 		default:
 			redelivered++
 		}
@@ -106,9 +113,6 @@ func (f *findings) checkDeliveries(h History) (seen []Message, redelivered int) 
 	}
 
 	for _, repeat := range repeats {
-		if timesRepeated[repeat.Sequence] > 1 { // they become one finding, which no single moment explains
-			repeat.At = time.Time{}
-		}
 		f.Add(repeat)
 	}
 	return seen, redelivered

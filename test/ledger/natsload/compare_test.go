@@ -121,8 +121,12 @@ var compareCases = map[string]struct {
 		redelivered: 2,
 	},
 	"redelivered across a confirmed acknowledgement, before any later one": {
-		history:     History{Acknowledged: all, Stored: all, Delivered: got(one, one, two, three)},
+		history:     History{KeepsInbox: true, Acknowledged: all, Stored: all, Delivered: got(one, one, two, three)},
 		redelivered: 1,
+	},
+	"the consumer forgot its last confirmed acknowledgement": {
+		history: History{Acknowledged: all, Stored: all, Delivered: got(one, one, two, three)},
+		want:    []ledger.Finding{found(ledger.Repeated, one)},
 	},
 	"the consumer went back behind a confirmed acknowledgement": {
 		history: History{Acknowledged: all, Stored: all, Delivered: got(one, two, three, two)},
@@ -335,15 +339,25 @@ func TestCompareTally(t *testing.T) {
 	}
 }
 
-func TestOnlyASingleRepeatHasATime(t *testing.T) {
-	late := Delivery{Message: one, At: time.Unix(60, 0)}
-	for repeats, want := range map[int]time.Time{1: late.At, 2: {}} {
-		delivered := append(got(all...), slices.Repeat([]Delivery{late}, repeats)...)
+func TestOnlyASingleRepeatToAnOpenInboxCanBeLate(t *testing.T) {
+	first := time.Unix(1, 0)
+	again := Delivery{Message: one, At: time.Unix(60, 0)}
+	for name, c := range map[string]struct {
+		keepsInbox bool
+		repeats    int
+		want       time.Time
+	}{
+		"one repeat":             {keepsInbox: true, repeats: 1, want: first},
+		"two repeats":            {keepsInbox: true, repeats: 2},
+		"an inbox for each pull": {repeats: 1},
+	} {
+		delivered := append(got(all...), slices.Repeat([]Delivery{again}, c.repeats)...)
+		delivered[0].At = first
 
-		faults, _ := Compare(History{Acknowledged: all, Stored: all, Delivered: delivered})
+		faults, _ := Compare(History{KeepsInbox: c.keepsInbox, Acknowledged: all, Stored: all, Delivered: delivered})
 
-		if len(faults) != 1 || !faults[0].At.Equal(want) {
-			t.Errorf("%d repeats: got %+v, want one finding at %v", repeats, faults, want)
+		if len(faults) != 1 || !faults[0].At.Equal(again.At) || !faults[0].FirstDeliveredAt.Equal(c.want) {
+			t.Errorf("%s: got %+v, want one finding at %v, first delivered at %v", name, faults, again.At, c.want)
 		}
 	}
 }

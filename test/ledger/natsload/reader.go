@@ -142,14 +142,10 @@ func (r *reader) receive(ctx context.Context, m jetstream.Msg) error {
 	if err != nil {
 		return err
 	}
-	delivery := Delivery{Message: message}
-	if r.pace == continuous {
-		delivery.At = time.Now()
-	}
 
 	r.stream.mu.Lock()
 	at := len(r.delivered)
-	r.delivered = append(r.delivered, delivery)
+	r.delivered = append(r.delivered, Delivery{Message: message, At: time.Now()})
 	r.stream.mu.Unlock()
 	r.stream.Seen()
 
@@ -215,6 +211,7 @@ func (r *reader) sawAll() bool {
 func (r *reader) history(stored []Message) History {
 	h := r.stream.history(stored)
 	h.Consumer = r.name
+	h.KeepsInbox = r.pace == continuous
 	for _, m := range h.Acknowledged {
 		if !r.selects(m) {
 			h.Unresolved = append(h.Unresolved, m.ID)
