@@ -43,6 +43,27 @@ func TestReturningLeaderDeliversAnAcknowledgedMessageAgain(t *testing.T) {
 	}
 }
 
+// The server redelivers a message whose acknowledgement is overdue. A client with an open pull request can then read
+// that copy after the confirmation.
+func TestRedeliveryCanCrossTheConfirmation(t *testing.T) {
+	tier.FullOnly(t)
+	g := gomega.NewWithT(t)
+	r := start(t, 3, 0)
+	js, stream := r.createStream(jetstream.StreamConfig{Name: "S"})
+	must.Succeed(t, realnats.Publish(t.Context(), js, "S", 1, 1))
+	config := jetstream.ConsumerConfig{Durable: "C", MaxAckPending: 1, AckWait: time.Second}
+	consumer := must.Return(stream.CreateConsumer(t.Context(), config))(t)
+	messages := must.Return(consumer.Messages())(t)
+	defer messages.Stop()
+
+	first := must.Return(messages.Next())(t)
+	g.Eventually(func() (*jetstream.ConsumerInfo, error) { return consumer.Info(t.Context()) }, timeout, pollInterval).
+		Should(gomega.HaveField("NumRedelivered", 1))
+	must.Succeed(t, first.DoubleAck(t.Context()))
+
+	g.Expect(messages.Next(jetstream.NextMaxWait(timeout))).To(gomega.HaveField("Data()", first.Data()))
+}
+
 // backlog is the number of messages that a consumer must read. It is still busy when its leader leaves.
 const backlog = 1000
 
@@ -65,7 +86,9 @@ func (r peers) repeatAsLeaderReturns(n *network, leave absence) uint64 {
 			return
 		}
 		if confirmed.Load() == backlog {
-			late <- meta.Sequence.Stream
+			if meta.Sequence.Stream < backlog { // a second copy of the last one can be an ordinary redelivery
+				late <- meta.Sequence.Stream
+			}
 			return
 		}
 

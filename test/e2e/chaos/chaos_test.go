@@ -87,6 +87,8 @@ type system struct {
 	startLoad func(*run) *ledger.Client
 	// verifyLoad checks that writes succeed again, and that every acknowledged one is there.
 	verifyLoad func(*run) ledger.Report
+	// verifyRecovery, if set, checks the recovered cluster before a later fault can erase the evidence.
+	verifyRecovery func(*run)
 	// replace returns the arguments with which kubectl requests the replacement of a member.
 	replace func(member string) []string
 	// scan returns the arguments with which kubectl makes the servers read all their data, as their schedule would.
@@ -386,7 +388,10 @@ func (r *run) recoverAsUser() bool {
 	}
 
 	r.harm = harm.Record{}
-	r.history.Printf("the cluster has recovered")
+	r.history.Recovered()
+	if r.verifyRecovery != nil {
+		r.verifyRecovery(r)
+	}
 	return true
 }
 

@@ -39,9 +39,16 @@ func TestFormerLeaderExplainsOneRepeatOfEachConsumer(t *testing.T) {
 	start := time.Unix(0, 0)
 	history := &History{Log: io.Discard, Elapsed: func() time.Duration { return thaw }}
 	history.Begin(Fault, string(Freeze), "")()
+	history.Begin(Waiting, "Repair", "consumer orders/A/parked: demo-1 can deliver messages a second time")
 	repeat := func(stream string, after time.Duration) ledger.Finding {
-		return ledger.Finding{Kind: ledger.Repeated, Stream: stream, Consumer: "C", At: start.Add(thaw + after)}
+		return ledger.Finding{
+			Kind: ledger.Repeated, Stream: stream, Consumer: "C", FirstDeliveredAt: start.Add(thaw),
+			At: start.Add(thaw + after),
+		}
 	}
+	old := repeat("A", 0)
+	old.FirstDeliveredAt = start
+	parked := ledger.Finding{Kind: ledger.Repeated, Stream: "A", Consumer: "parked"}
 
 	for name, c := range map[string]struct {
 		findings []ledger.Finding
@@ -50,7 +57,8 @@ func TestFormerLeaderExplainsOneRepeatOfEachConsumer(t *testing.T) {
 		"one of each consumer":  {findings: []ledger.Finding{repeat("A", 0), repeat("B", 0)}, want: 0},
 		"a consumer goes back":  {findings: []ledger.Finding{repeat("A", 0), repeat("A", time.Second)}, want: 1},
 		"long after the freeze": {findings: []ledger.Finding{repeat("A", time.Minute)}, want: 1},
-		"without a time":        {findings: []ledger.Finding{{Kind: ledger.Repeated}}, want: 1},
+		"an old message":        {findings: []ledger.Finding{old}, want: 1},
+		"the parked consumer":   {findings: []ledger.Finding{parked}, want: 1},
 	} {
 		if got := history.UnexplainedRepeats(c.findings, start); len(got) != c.want {
 			t.Errorf("%s: got %v, want %d findings", name, got, c.want)

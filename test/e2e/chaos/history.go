@@ -59,6 +59,8 @@ type History struct {
 	mu      sync.Mutex
 	spans   []*span
 	samples []sample
+	// recoveries has the ascending times at which a round of faults has ended with a healthy cluster.
+	recoveries []time.Duration
 }
 
 // Printf logs a line that is not part of the timeline.
@@ -67,20 +69,28 @@ func (h *History) Printf(format string, args ...any) {
 	fmt.Fprintf(h.Log, "%02d:%02d %s\n", seconds/60, seconds%60, fmt.Sprintf(format, args...))
 }
 
-// Mentions reports whether the detail of any event matches.
-func (h *History) Mentions(pattern *regexp.Regexp) bool {
+// Recovered ends a round of faults.
+func (h *History) Recovered() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.ContainsFunc(h.spans, func(s *span) bool { return pattern.MatchString(s.detail) })
+	h.recoveries = append(h.recoveries, h.Elapsed())
+	h.Printf("the cluster has recovered")
 }
 
-// EndedBetween reports whether a fault of that kind ended between two elapsed times.
-func (h *History) EndedBetween(kind Kind, from, to time.Duration) bool {
+// MentionsInRound reports whether the detail of an event matches, in the round that includes that elapsed time.
+func (h *History) MentionsInRound(pattern *regexp.Regexp, at time.Duration) bool {
+	roundOf := func(at time.Duration) int {
+		round, _ := slices.BinarySearch(h.recoveries, at)
+		return round
+	}
+	return h.has(func(s *span) bool { return roundOf(s.from) == roundOf(at) && pattern.MatchString(s.detail) })
+}
+
+// has reports whether any event matches.
+func (h *History) has(matches func(*span) bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.ContainsFunc(h.spans, func(s *span) bool {
-		return s.lane == lane{Fault, string(kind)} && s.ended && from <= s.to && s.to <= to
-	})
+	return slices.ContainsFunc(h.spans, matches)
 }
 
 // Begin records an event that lasts until end is called. Events with the same group and name share a row.

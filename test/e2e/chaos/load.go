@@ -2,14 +2,16 @@ package chaos
 
 import (
 	"regexp"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
-// WarnsOfRepeats reports whether a wait has warned that this NATS consumer can deliver messages again.
-func (h *History) WarnsOfRepeats(stream, consumer string) bool {
+// WarnsOfRepeats reports whether a wait has warned that this NATS consumer can deliver messages again, and the
+// cluster had yet to recover from that at the elapsed time.
+func (h *History) WarnsOfRepeats(stream, consumer string, at time.Duration) bool {
 	title := regexp.QuoteMeta("/" + stream + "/" + consumer)
-	return h.Mentions(regexp.MustCompile(title + ":[^:]* can deliver messages a second time"))
+	return h.MentionsInRound(regexp.MustCompile(title+":[^:]* can deliver messages a second time"), at)
 }
 
 // StalledCounters returns the names of the load generator's counters that have not risen between two reports.

@@ -9,16 +9,32 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
-func TestWarningExcusesOnlyItsOwnConsumer(t *testing.T) {
-	history := &History{Log: io.Discard, Elapsed: func() time.Duration { return 0 }}
-	history.Begin(Fault, "wait",
+func TestWarningExcusesOnlyItsOwnConsumerUntilTheRecovery(t *testing.T) {
+	var now time.Duration
+	history := &History{Log: io.Discard, Elapsed: func() time.Duration { return now }}
+	now = time.Minute
+	history.Recovered()
+	now = 3 * time.Minute
+	history.Begin(Waiting, "Repair",
 		"consumer orders/ledger-queue/prompt: demo-1 cannot use its Raft state, and can deliver messages a second time")
+	now = 5 * time.Minute
+	history.Recovered()
 
-	if !history.WarnsOfRepeats("ledger-queue", "prompt") {
-		t.Error("the warning does not cover its consumer")
-	}
-	if history.WarnsOfRepeats("ledger-queue", "lagging") || history.WarnsOfRepeats("ledger-interest", "prompt") {
-		t.Error("the warning covers another consumer")
+	for name, c := range map[string]struct {
+		stream, consumer string
+		at               time.Duration
+		want             bool
+	}{
+		"just before the warning": {stream: "ledger-queue", consumer: "prompt", at: 2 * time.Minute, want: true},
+		"during the repair":       {stream: "ledger-queue", consumer: "prompt", at: 4 * time.Minute, want: true},
+		"in an earlier round":     {stream: "ledger-queue", consumer: "prompt", at: time.Second},
+		"after the recovery":      {stream: "ledger-queue", consumer: "prompt", at: 6 * time.Minute},
+		"another consumer":        {stream: "ledger-queue", consumer: "lagging", at: 4 * time.Minute},
+		"another stream":          {stream: "ledger-interest", consumer: "prompt", at: 4 * time.Minute},
+	} {
+		if got := history.WarnsOfRepeats(c.stream, c.consumer, c.at); got != c.want {
+			t.Errorf("%s: WarnsOfRepeats = %v, want %v", name, got, c.want)
+		}
 	}
 }
 

@@ -68,6 +68,7 @@ func natsSystem() system {
 			r.history.Printf("the clients made %d changes to streams and consumers", report.Whole.Count(ledger.Edits))
 			return report
 		},
+		verifyRecovery: expectNoSuspicion,
 		replace: func(server string) []string {
 			return []string{"annotate", "natscluster/demo", natscluster.AnnotationReplaceServer + "=" + server}
 		},
@@ -108,14 +109,14 @@ func expectNoSuspicion(r *run) {
 
 	for _, suspected := range cluster.Status.SuspectedStreams {
 		r.history.Printf("still suspected: %s", suspected.Message)
-		if isUnedited.MatchString(suspected.Stream) {
+		if !isEdited.MatchString(suspected.Stream) {
 			r.Errorf("the replicas of %s differ, although no client has edited the stream", suspected.Stream)
 		}
 	}
 }
 
-// isUnedited matches the streams whose data the load generator verifies.
-var isUnedited = regexp.MustCompile(`^(KV_)?ledger-`)
+// isEdited matches the streams of the habits, and MQTT's Interest streams, whose consumers come and go.
+var isEdited = regexp.MustCompile(`^(KV_)?ledger_|^\$MQTT_(msgs|out)$`)
 
 // expectRepeated accepts repeated deliveries only from a former leader, or from a consumer that the status has warned
 // of.
