@@ -152,7 +152,8 @@ func (s *scan) readAgain(ctx context.Context, d *doubt, firstBlock int) {
 	d.gaps = d.gaps.Without(written)
 	d.block = r.block
 	if d.outline != nil {
-		d.outline.Unrecorded = seqset.Unpack(d.outline.Unrecorded).Without(written).Pack()
+		recorded := written.Without(r.markers.Set())
+		d.outline.Unrecorded = seqset.Unpack(d.outline.Unrecorded).Without(recorded).Pack()
 	}
 }
 

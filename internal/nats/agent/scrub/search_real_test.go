@@ -144,22 +144,28 @@ func TestMarkerOfALostOnlyBlockIsNoDeletion(t *testing.T) {
 // The lost block can have no other message that the stream still needs, so its last one must show the loss.
 func TestMarkerOfALostNewestBlockIsNoDeletion(t *testing.T) {
 	const last = 500
-	l := start(t, os.Getenv(realnats.ProgramVariable), "")
-	l.create(jetstream.StreamConfig{Name: "S", MaxMsgsPerSubject: 1})
-	for i := range last {
-		l.publish("S", i)
+	for name, laterMessages := range map[string]int{"idle": 0, "written again": 1} {
+		t.Run(name, func(t *testing.T) {
+			l := start(t, os.Getenv(realnats.ProgramVariable), "")
+			l.create(jetstream.StreamConfig{Name: "S", MaxMsgsPerSubject: 1})
+			for i := range last {
+				l.publish("S", i)
+			}
+			_, blocks := l.stop()
+			l.ok(nil, os.Remove(blocks[len(blocks)-1]))
+			l.startServer()
+			l.Eventually(l.js.Stream, time.Minute).WithArguments(t.Context(), "S").ShouldNot(gomega.BeNil())
+			for i := range laterMessages {
+				l.publish("S", last+i)
+			}
+			state, err := Query(t.Context(), l.server.URL)
+			l.ok(nil, err)
+			state.Streams[StreamID{Account: "$G", Name: "S"}].Config.Replicas = 3
+			l.store.Query = func(context.Context) (Server, error) { return state, nil }
+
+			outline := l.scan(Request{}).Outlines[0]
+
+			l.Expect(seqset.Unpack(outline.Unrecorded)).To(gomega.ConsistOf(gomega.HaveField("Last", uint64(last))))
+		})
 	}
-	_, blocks := l.stop()
-	l.ok(nil, os.Remove(blocks[len(blocks)-1]))
-	l.startServer()
-	l.Eventually(l.js.Stream, time.Minute).WithArguments(t.Context(), "S").ShouldNot(gomega.BeNil())
-	l.Expect(l.publish("S", last)).To(gomega.BeEquivalentTo(last + 1))
-	state, err := Query(t.Context(), l.server.URL)
-	l.ok(nil, err)
-	state.Streams[StreamID{Account: "$G", Name: "S"}].Config.Replicas = 3
-	l.store.Query = func(context.Context) (Server, error) { return state, nil }
-
-	outline := l.scan(Request{}).Outlines[0]
-
-	l.Expect(seqset.Unpack(outline.Unrecorded)).To(gomega.ConsistOf(gomega.HaveField("Last", uint64(last))))
 }
