@@ -84,7 +84,7 @@ func TestRemovalOfLostServersNamesTheSurvivorThatCatchesUp(t *testing.T) {
 		report.Cluster.Status.Removals = append(report.Cluster.Status.Removals, givenUp)
 	}
 	for _, name := range []string{"demo-2", "demo-3", "demo-4"} {
-		survivor := server(name, true)
+		survivor := server(name, name != "demo-3") // the stream without a leader fails its startup probe
 		running(&survivor)
 		all = append(all, survivor)
 	}
@@ -97,6 +97,11 @@ func TestRemovalOfLostServersNamesTheSurvivorThatCatchesUp(t *testing.T) {
 		{Group: "stream A/PAIR", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"demo-3"}},
 		{Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"demo-2"}},
 	}
+	pair := settled.Group{Account: "A", Stream: "PAIR"}
+	report.Settled.Replicas = map[settled.Group]replicas.Group{pair: {Size: 2}}
+	report.Settled.Servers = map[string]settled.ServerFacts{
+		"demo-3": {Health: settled.Health{Groups: map[settled.Group]string{pair: "no leader"}}},
+	}
 	report.Removal = &removal.Plan{
 		Server: "demo-0", Wait: observe.GateSettled.Closed("lag"), Leaderless: []string{"stream A/PAIR"},
 	}
@@ -107,7 +112,7 @@ func TestRemovalOfLostServersNamesTheSurvivorThatCatchesUp(t *testing.T) {
 		t.Errorf("got %+v, want a wait for the copy on demo-2", got)
 	}
 	restart := restartReceiver(report, "demo-2").Text
-	if !strings.Contains(restart, "while all but the lost servers are ready") {
+	if !strings.Contains(restart, "while the other survivors are") {
 		t.Errorf("restart = %q, want it to wait for the other survivors", restart)
 	}
 }

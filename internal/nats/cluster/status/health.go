@@ -82,9 +82,6 @@ func diagnose(r Report, w wait.Wait, now time.Time, exempt ...string) wait.Wait 
 		return w
 	}
 
-	if len(exempt) > 0 {
-		r.Settled = r.Settled.Except(func(server string) bool { return slices.Contains(exempt, server) })
-	}
 	names, causes := affectedServers(r, exempt)
 	all := func(is func(observe.Server) bool) bool {
 		return len(names) > 0 && lists.All(names, func(name string) bool { return is(r.snapshot().Known().Get(name)) })
@@ -132,7 +129,7 @@ func withCopies(r Report, w wait.Wait) wait.Wait {
 func restartReceiver(r Report, server string) wait.Remedy {
 	check := "Otherwise check the disk and routes of " + server
 	if slices.ContainsFunc(absentPeers(r, server).Names(), func(peer string) bool { return isLost(r, peer) }) {
-		return deletePod(r, server, check+", and restart it while all but the lost servers are ready. "+
+		return deletePod(r, server, check+", and restart it while the other survivors are running and current. "+
 			"Streams and the JetStream API can pause until it is back")
 	}
 	return deletePod(r, server, check+", and restart it while the others are ready")

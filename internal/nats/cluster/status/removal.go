@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -50,14 +51,28 @@ func removalWaits(r Report, yieldsTo string, now time.Time) []wait.Wait {
 		operation.Step += " " + string(entry.Phase)
 	}
 
-	var exempt []string
-	isGivenUp := func(server string) bool { return observe.IsGivenUp(r.Cluster, server) }
-	if r.Removal.Wait.Gate == observe.GateSettled && isGivenUp(r.Removal.Server) {
-		exempt = lists.Filter(r.snapshot().Known().Names(), isGivenUp)
-		r.Settled = *r.Settled.IgnoringGroups(r.Removal.Leaderless)
-	}
-	w := diagnose(r, r.Removal.Wait, now, exempt...).With(deferredRestarts(r)...)
+	rest, lost := asSeenByRemoval(r)
+	w := diagnose(rest, r.Removal.Wait, now, lost...).With(deferredRestarts(r)...)
 	return operation.Running(queue(w, yieldsTo))
+}
+
+// asSeenByRemoval returns the servers that were given up, and the report without what follows from their loss, while
+// the removal of such a server waits for Settled. Otherwise it changes nothing.
+func asSeenByRemoval(r Report) (rest Report, lost []string) {
+	isGivenUp := func(server string) bool { return observe.IsGivenUp(r.Cluster, server) }
+	if r.Removal.Wait.Gate != observe.GateSettled || !isGivenUp(r.Removal.Server) || !r.serversKnown() {
+		return r, nil
+	}
+
+	servers := slices.Clone(r.snapshot().Known())
+	for i, server := range servers {
+		if r.Settled.LacksOnlyLeaders(server.Name) {
+			servers[i] = server.Excused()
+		}
+	}
+	r.Servers = fact.Known(servers)
+	r.Settled = r.Settled.IgnoringGroups(r.Removal.Leaderless).Except(isGivenUp)
+	return r, lists.Filter(servers.Names(), isGivenUp)
 }
 
 // maxStreamBytes limits the names of the lost streams in a message.
@@ -95,7 +110,8 @@ func removing(r Report, waits common.Waits) metav1.Condition {
 	case wait.NeedsUser(waits):
 		reason = v1beta1.ReasonGateBlocked
 		if waits[0].Gate == observe.GateSettled.Name {
-			waits[0].Cause += describeGroups(r)
+			rest, _ := asSeenByRemoval(r)
+			waits[0].Cause += describeGroups(rest)
 		}
 	}
 	if plan.Wait.Blocks() {

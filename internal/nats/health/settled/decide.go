@@ -329,6 +329,19 @@ func (v *Verdict) Disputes(server string) bool {
 	return slices.ContainsFunc(v.Groups, func(g Unsettled) bool { return slices.Contains(g.Disputed, server) })
 }
 
+// LacksOnlyLeaders reports whether the named server fails health checks, but only those of groups without a leader.
+// After a restart, that fails its startup probe. Such a group may need the removal of a lost server to elect one.
+func (v *Verdict) LacksOnlyLeaders(name string) bool {
+	failed := v.Servers[name].Health.Groups
+	for id := range failed {
+		group, isReported := v.Replicas[id]
+		if !isReported || group.Leader != "" {
+			return false
+		}
+	}
+	return len(failed) > 0
+}
+
 // IgnoringDisputes returns the verdict for SettledExcept as the leaders see it.
 func (v *Verdict) IgnoringDisputes() *Verdict {
 	next := *v

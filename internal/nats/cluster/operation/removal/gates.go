@@ -197,7 +197,7 @@ func (v *view) checkStillServing() wait.Wait {
 func (v *view) checkAvailable(name string) wait.Wait {
 	server := v.Servers.Get(name)
 	remedies := v.postponeRemedies(server)
-	if v.isLost(v.server.Name) && v.lacksOnlyLeaders(name) {
+	if v.isLost(v.server.Name) && v.Settled.LacksOnlyLeaders(name) {
 		// The removal lets a minority of the replicas elect a leader, which automatic recovery must not decide.
 		if observe.FindRemoval(v.journal, v.server.Name).Scope == ScopeAutomatic {
 			remedies = append(remedies, LostRemedy(v.Cluster, v.server, "To let the remaining replicas elect a leader"))
@@ -211,19 +211,6 @@ func (v *view) checkAvailable(name string) wait.Wait {
 		why = server.WhyNotServing()
 	}
 	return observe.GateReady.If(why != "", why).With(remedies...)
-}
-
-// lacksOnlyLeaders reports whether the named server fails health checks, but only those of groups without a leader.
-// After a restart, that fails its startup probe. Such a group may need the removal of a lost server to elect one.
-func (v *view) lacksOnlyLeaders(name string) bool {
-	failed := v.Settled.Servers[name].Health.Groups
-	for id := range failed {
-		group, isReported := v.Settled.Replicas[id]
-		if !isReported || group.Leader != "" {
-			return false
-		}
-	}
-	return len(failed) > 0
 }
 
 // checkSafe blocks while damaged replicas or unhealthy servers make it unsafe to take the server out.
