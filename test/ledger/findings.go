@@ -52,12 +52,11 @@ type Finding struct {
 	// Count is the number of affected increments for a counter, and 1 otherwise.
 	Count  uint64 `json:"count"`
 	Detail string `json:"detail"`
-	// At and Endpoint identify the first response that showed the fault. The NATS workload sets only At: for
-	// Misreported, and to the last delivery of a message that was Repeated to a reader.
+	// At and Endpoint identify the first response that showed the fault. The NATS workload sets only At, and only for
+	// Misreported and for a delivery that was Repeated to a reader.
 	At       time.Time `json:"at,omitzero"`
 	Endpoint string    `json:"endpoint,omitempty"`
-	// FirstDeliveredAt is set only if the repeat can be a late delivery: it is the only one of its message, and the
-	// reader keeps its inbox.
+	// FirstDeliveredAt is set only if the repeat can be a late delivery, because the reader keeps its inbox.
 	FirstDeliveredAt time.Time `json:"firstDeliveredAt,omitzero"`
 }
 
@@ -71,17 +70,22 @@ type identity struct {
 	kind                 Kind
 	stream, consumer, id string
 	sequence             uint64
+	repeatedAt           time.Time
 }
 
 // maxDetail limits the merged detail of one finding, in bytes.
 const maxDetail = 1024
 
 // Add records a finding. If one with the same kind, stream, consumer, sequence and ID exists, Add only appends the new
-// detail.
+// detail. Repeats at different times stay separate, because each needs its own explanation.
 func (f *Findings) Add(finding Finding) {
 	is := identity{
 		kind: finding.Kind, stream: finding.Stream, consumer: finding.Consumer, id: finding.ID, sequence: finding.Sequence,
 	}
+	if finding.Kind == Repeated {
+		is.repeatedAt = finding.At
+	}
+
 	at, known := f.index[is]
 	if !known {
 		if f.index == nil {

@@ -24,7 +24,8 @@ type Report struct {
 	Checkpoint uint64 `json:"checkpoint,omitempty"`
 	// Faults has a count for every kind that the workload checks, including zeros.
 	Faults map[Kind]uint64 `json:"faults"`
-	// Findings lists individual faults, up to MaxFindings of each kind in each stream or consumer.
+	// Findings lists individual faults, up to MaxFindings of each kind in each stream or consumer. For
+	// Repeated, that limit applies to each minute.
 	Findings []Finding `json:"findings,omitempty"`
 	// Harmless counts observations that are not faults, such as redeliveries.
 	Harmless []Count `json:"harmless,omitempty"`

@@ -22,8 +22,8 @@ func (s *span) leavesFormerLeader(at time.Duration) bool {
 }
 
 // UnexplainedRepeats returns the repeated deliveries of which no wait has warned, and which no former leader explains.
-// Such a leader can complete only one delivery, because the load's consumers allow no more at a time, and only of a
-// message that was still pending when it left. start is the time from which the history counts.
+// Such a leader can complete only one delivery, because the load's consumers allow no more at a time, and not of a
+// message from well before it left. start is the time from which the history counts.
 func (h *History) UnexplainedRepeats(findings []ledger.Finding, start time.Time) (unexplained []ledger.Finding) {
 	explainedAt := map[string]time.Time{} // by consumer
 	for _, found := range findings {

@@ -18,8 +18,8 @@ type Delivery struct {
 	Message
 	// Confirmed is true if the server confirmed the consumer's acknowledgement.
 	Confirmed bool
-	// At is when the message arrived.
-	At time.Time
+	// At is when the message arrived, and DoneAt when the reader stopped waiting for the confirmation.
+	At, DoneAt time.Time
 }
 
 // History is everything known about one stream.
@@ -84,15 +84,18 @@ func (f *findings) finding(kind ledger.Kind, m Message, detail string) ledger.Fi
 	return finding
 }
 
+// crossingTime is how long after a confirmation a reader can still receive a copy that the server had sent before it.
+const crossingTime = 2 * time.Second
+
 // checkDeliveries reports invalid redeliveries, counts legitimate ones and returns the first delivery of each message.
 func (f *findings) checkDeliveries(h History) (seen []Message, redelivered int) {
 	firstAt := map[Message]time.Time{}
 	confirmed := map[Message]bool{}
-	repeats := map[Message]ledger.Finding{}
+	var previous Delivery
 	var highest uint64
 	for _, d := range h.Delivered {
 		wasConfirmed, again := confirmed[d.Message]
-		mayPrecedeConfirmation := h.KeepsInbox && d.Sequence == highest
+		mayPrecedeConfirmation := h.KeepsInbox && d.Sequence == highest && d.At.Sub(previous.DoneAt) < crossingTime
 		switch {
 		case !again:
 			seen = append(seen, d.Message)
@@ -101,19 +104,16 @@ func (f *findings) checkDeliveries(h History) (seen []Message, redelivered int) 
 			repeat := f.finding(ledger.Repeated, d.Message,
 				fmt.Sprintf("delivered again after its acknowledgement was confirmed and sequence %d was delivered", highest))
 			repeat.At = d.At
-			if _, wasRepeated := repeats[d.Message]; h.KeepsInbox && !wasRepeated {
+			if h.KeepsInbox {
 				repeat.FirstDeliveredAt = firstAt[d.Message]
 			}
-			repeats[d.Message] = repeat
+			f.Add(repeat)
 		default:
 			redelivered++
 		}
 		confirmed[d.Message] = wasConfirmed || d.Confirmed
 		highest = max(highest, d.Sequence)
-	}
-
-	for _, repeat := range repeats {
-		f.Add(repeat)
+		previous = d
 	}
 	return seen, redelivered
 }

@@ -339,25 +339,26 @@ func TestCompareTally(t *testing.T) {
 	}
 }
 
-func TestOnlyASingleRepeatToAnOpenInboxCanBeLate(t *testing.T) {
+func TestEachRepeatHasItsTime(t *testing.T) {
 	first := time.Unix(1, 0)
-	again := Delivery{Message: one, At: time.Unix(60, 0)}
-	for name, c := range map[string]struct {
-		keepsInbox bool
-		repeats    int
-		want       time.Time
-	}{
-		"one repeat":             {keepsInbox: true, repeats: 1, want: first},
-		"two repeats":            {keepsInbox: true, repeats: 2},
-		"an inbox for each pull": {repeats: 1},
-	} {
-		delivered := append(got(all...), slices.Repeat([]Delivery{again}, c.repeats)...)
-		delivered[0].At = first
+	for keepsInbox, wantFirst := range map[bool]time.Time{true: first, false: {}} {
+		delivered := []Delivery{
+			{Message: one, Confirmed: true, At: first, DoneAt: first},
+			{Message: one, At: time.Unix(60, 0), DoneAt: time.Unix(60, 0)},
+			{Message: one, At: time.Unix(120, 0)},
+		}
+		only := []Message{one}
 
-		faults, _ := Compare(History{KeepsInbox: c.keepsInbox, Acknowledged: all, Stored: all, Delivered: delivered})
+		faults, _ := Compare(History{KeepsInbox: keepsInbox, Acknowledged: only, Stored: only, Delivered: delivered})
 
-		if len(faults) != 1 || !faults[0].At.Equal(again.At) || !faults[0].FirstDeliveredAt.Equal(c.want) {
-			t.Errorf("%s: got %+v, want one finding at %v, first delivered at %v", name, faults, again.At, c.want)
+		if len(faults) != 2 {
+			t.Fatalf("KeepsInbox %v: faults = %+v, want two", keepsInbox, faults)
+		}
+		if got, want := faults[1].At, delivered[2].At; !got.Equal(want) {
+			t.Errorf("KeepsInbox %v: At = %v, want %v", keepsInbox, got, want)
+		}
+		if got := faults[1].FirstDeliveredAt; !got.Equal(wantFirst) {
+			t.Errorf("KeepsInbox %v: FirstDeliveredAt = %v, want %v", keepsInbox, got, wantFirst)
 		}
 	}
 }

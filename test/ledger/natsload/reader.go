@@ -149,13 +149,15 @@ func (r *reader) receive(ctx context.Context, m jetstream.Msg) error {
 	r.stream.mu.Unlock()
 	r.stream.Seen()
 
-	if err := confirm(ctx, m); err != nil {
+	err = confirm(ctx, m)
+	r.stream.mu.Lock()
+	defer r.stream.mu.Unlock()
+	r.delivered[at].DoneAt = time.Now()
+	if err != nil {
 		return fmt.Errorf("acknowledge sequence %d: %w", message.Sequence, err)
 	}
-	r.stream.mu.Lock()
 	r.delivered[at].Confirmed = true
 	r.confirmed = max(r.confirmed, message.Sequence)
-	r.stream.mu.Unlock()
 	return nil
 }
 

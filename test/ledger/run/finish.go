@@ -116,11 +116,16 @@ func (f *Found) fill(report *ledger.Report) {
 	type group struct {
 		kind             ledger.Kind
 		stream, consumer string
+		minute           time.Time
 	}
 	listed := map[group]int{}
 	for _, finding := range f.findings.Sorted() {
 		report.Faults[finding.Kind] += finding.Count
-		if g := (group{finding.Kind, finding.Stream, finding.Consumer}); listed[g] < ledger.MaxFindings {
+		g := group{kind: finding.Kind, stream: finding.Stream, consumer: finding.Consumer}
+		if finding.Kind == ledger.Repeated { // a test can tolerate these in one period, and not in another
+			g.minute = finding.At.Truncate(time.Minute)
+		}
+		if listed[g] < ledger.MaxFindings {
 			listed[g]++
 			report.Findings = append(report.Findings, finding)
 		}

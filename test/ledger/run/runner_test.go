@@ -233,6 +233,7 @@ func TestAFloodOfFindingsHidesNoOthers(t *testing.T) {
 	others := []ledger.Finding{
 		{Kind: ledger.Repeated, Stream: "a", Consumer: "other", Sequence: 2*ledger.MaxFindings - 1, Count: 1},
 		{Kind: ledger.Lost, Stream: "a", Sequence: 1000, Count: 1},
+		{Kind: ledger.Repeated, Stream: "a", Sequence: 1001, Count: 1, At: time.Unix(60, 0)},
 		{Kind: ledger.Repeated, Stream: "b", Count: 1},
 	}
 	found.Add(others...)
