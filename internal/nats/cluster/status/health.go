@@ -125,7 +125,7 @@ func withCopies(r Report, w wait.Wait) wait.Wait {
 	return w.Measuring(r.Settled.Copies.Measure())
 }
 
-// restartReceiver returns the restart of a server whose copy stands still. It has to wait for the peers that can return.
+// restartReceiver returns the restart of a server whose copy stands still. It must wait for the peers that can return.
 func restartReceiver(r Report, server string) wait.Remedy {
 	check := "Otherwise check the disk and routes of " + server
 	if slices.ContainsFunc(absentPeers(r, server).Names(), func(peer string) bool { return isLost(r, peer) }) {
