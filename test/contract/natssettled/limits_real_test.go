@@ -219,3 +219,30 @@ func TestRestartAppliesTheAgeLimitToMessagesThatNeverExpire(t *testing.T) {
 		g.Expect(r.counts("marked", 2)).To(gomega.Equal([]uint64{1}))
 	})
 }
+
+// A memory replica starts empty, and replays the Raft log under the present transform. The old messages then share a
+// subject, and so a limit, that they never had.
+func TestRestartAppliesANewTransformToOldMessagesInMemory(t *testing.T) {
+	onEachVersion(t, func(t *testing.T) {
+		t.Helper()
+		const perSubject = 3
+		r := start(t, 3, 0)
+		js, stream := r.createStream(jetstream.StreamConfig{
+			Name: "S", Subjects: []string{"a", "b"}, Storage: jetstream.MemoryStorage, MaxMsgsPerSubject: perSubject,
+		})
+		r.wait("the stream", healthy)
+		must.Return(realnats.Lead(t.Context(), js, "S", r.servers[0].Name))(t)
+		r.publishBatch(js, "a")
+		r.publishBatch(js, "b")
+		config := stream.CachedInfo().Config
+		config.SubjectTransform = &jetstream.SubjectTransformConfig{Source: "b", Destination: "a"}
+		must.Return(js.UpdateStream(t.Context(), config))(t)
+
+		must.Succeed(t, r.servers[2].Stop())
+		must.Succeed(t, r.servers[2].Start())
+		r.wait("the server to be back", healthy)
+
+		gomega.NewWithT(t).Expect(r.counts("S", 2*batchSize)).
+			To(gomega.Equal([]uint64{2 * perSubject, 2 * perSubject, perSubject}))
+	})
+}

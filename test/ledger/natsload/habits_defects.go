@@ -39,8 +39,10 @@ func (d *defectGuard) allows(p profile, c streamConfig, version string) bool {
 	canDropMessages := p.isScaled && c.Retention == jetstream.InterestPolicy
 	// A new replica of such a stream stops with a write error at a rollup in the Raft log. Each marker is a rollup.
 	canFailRollup := c.Sealed && c.SubjectDeleteMarkerTTL > 0
+	// A restarted memory replica applies the transform to older messages too, which then displace those of other subjects.
+	canDisplace := c.Storage == jetstream.MemoryStorage && c.SubjectTransform != nil && c.MaxMsgsPerSubject > 0
 
-	return !canHang && !canBreakMirror && !canDropMessages && !canFailRollup
+	return !canHang && !canBreakMirror && !canDropMessages && !canFailRollup && !canDisplace
 }
 
 // removesNewest reports whether a file store can remove a message while an older one of its subject stays.

@@ -10,6 +10,7 @@ import (
 func TestOnlyEditsThatTriggerADefectAreSkipped(t *testing.T) {
 	const interest = jetstream.InterestPolicy
 	mirrored := profile{isMirrored: true}
+	transform := &jetstream.SubjectTransformConfig{Source: "b", Destination: "a"}
 
 	for name, test := range map[string]struct {
 		profile  profile
@@ -30,6 +31,12 @@ func TestOnlyEditsThatTriggerADefectAreSkipped(t *testing.T) {
 			want: true,
 		},
 
+		"transform and limit": {to: streamConfig{SubjectTransform: transform, MaxMsgsPerSubject: 1}, want: true},
+		"transform and limit in memory": {
+			to:   streamConfig{SubjectTransform: transform, MaxMsgsPerSubject: 1, Storage: jetstream.MemoryStorage},
+			want: false,
+		},
+
 		"seal with rollups": {to: streamConfig{Sealed: true, AllowRollup: true}, want: true},
 		"seal with markers": {to: streamConfig{Sealed: true, SubjectDeleteMarkerTTL: time.Second}, want: false},
 
@@ -46,7 +53,8 @@ func TestOnlyEditsThatTriggerADefectAreSkipped(t *testing.T) {
 			t.Errorf("%s: allows = %v, want %v", name, got, test.want)
 		}
 
-		isUnfixed := test.profile.isMirrored || test.profile.isScaled || test.to.Sealed
+		isUnfixed := test.profile.isMirrored || test.profile.isScaled || test.to.Sealed ||
+			test.to.SubjectTransform != nil
 		want := test.want || !isUnfixed
 		if got := guard.allows(test.profile, test.to, "2.15.4"); got != want {
 			t.Errorf("%s: on 2.15.4, allows = %v, want %v", name, got, want)
