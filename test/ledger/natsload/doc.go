@@ -16,8 +16,8 @@
 //   - Lost: an acknowledged ID is missing from the stream at the end.
 //   - Doubled: an ID is stored or delivered at several sequences. The acknowledged sequence, or else the first, is the
 //     original, and each other one is a finding.
-//   - Repeated: a message is delivered again after its acknowledgement was confirmed. A reader that keeps a pull request
-//     open may receive a copy of its last message within two seconds, because that can have been on its way already.
+//   - Repeated: a message is delivered again after its acknowledgement was confirmed. A reader that keeps a pull
+//     request open may receive a copy of its last message within two seconds, because that can have been on its way.
 //   - Out of order: a message is not at its acknowledged sequence, or the sequence of an acknowledgement or first
 //     delivery does not increase.
 //   - Unseen: an acknowledged, stored message was not delivered before the final timeout.
