@@ -31,11 +31,12 @@ var (
 	gateCopied = wait.Gate{Name: "StreamsCopied", Patience: wait.Measured}
 )
 
-// isSymptom reports whether the gate is one of those between which a server in a crash loop alternates.
+// isSymptom reports whether the gate is one of those between which an operation alternates while a server is down or in
+// a crash loop.
 func isSymptom(gate string) bool {
 	return slices.Contains([]string{
 		observe.GateSettled.Name, observe.GateReady.Name, observe.GateListed.Name, rollout.GateTargetRevision.Name,
-		removal.GateReadmitted.Name, observe.GateChecked.Name,
+		removal.GateReadmitted.Name, observe.GateChecked.Name, damage.GateCompared.Name,
 	}, gate)
 }
 
@@ -243,7 +244,7 @@ func serverRemedies(r Report, names []string) []wait.Remedy {
 			"and recreate it").Discarding(loss.Whole("the PVCs of NATS cluster", r.Cluster.Name))}
 	case server.Stopped():
 		remedies := []wait.Remedy{inspect, wait.Do("Fix the spec, the Secret or the node")}
-		return append(remedies, lostDiskRemedies(r, server, "If its disk has failed or was erased")...)
+		return append(remedies, lostDiskRemedies(r, server, "If its disk has failed, is corrupt or was erased")...)
 	case restartRemedies(r, server) != nil:
 		return restartRemedies(r, server)
 	}

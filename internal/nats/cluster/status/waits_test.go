@@ -11,10 +11,12 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
@@ -105,6 +107,23 @@ func TestCrashLoopKeepsOneClock(t *testing.T) {
 		poll{minute: 5, report: healthy(silent, failed), want: "Reconcile/RequestSucceeds RollingRestart/Ready"},
 		poll{minute: 6, report: healthy(lagging, crashed, restarting), want: "RollingRestart/Settled"},
 		poll{minute: 10, report: healthy(silent, restarting), want: "RollingRestart/Settled!"})
+}
+
+// A removal reports only its first closed gate. Under load, replicas differ for a moment now and then.
+func TestBriefWaitOfARemovalDoesNotRestartTheClockOfAServerThatIsDown(t *testing.T) {
+	removalAt := func(gate wait.Gate) Report {
+		return healthy(silent, func(r *Report) { r.Removal = &removal.Plan{Server: "demo-0", Wait: gate.Closed("why")} })
+	}
+
+	for _, brief := range []wait.Gate{damage.GateCompared, observe.GateListed, observe.GateChecked} {
+		t.Run(brief.Name, func(t *testing.T) {
+			expectWaits(t,
+				poll{minute: 0, report: removalAt(observe.GateSettled), want: "Replacement/Settled"},
+				poll{minute: 6, report: removalAt(brief), want: "Replacement/" + brief.Name},
+				poll{minute: 7, report: removalAt(observe.GateSettled), want: "Replacement/Settled"},
+				poll{minute: 10, report: removalAt(observe.GateSettled), want: "Replacement/Settled!"})
+		})
+	}
 }
 
 func TestServerThatStaysDownNeedsTheUser(t *testing.T) {
