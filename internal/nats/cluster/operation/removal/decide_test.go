@@ -390,6 +390,23 @@ func TestOnlyALostServerIsRemovedWithoutTheHealthChecks(t *testing.T) {
 	})
 }
 
+func TestSilentServerIsReportedBeforeAnUnconfirmedDifference(t *testing.T) {
+	removed := phase(v1beta1.RemovalRemoved)
+	differing := func(in *Input) {
+		finding := replicas.Finding{
+			Reason: v1beta1.ReasonReplicasDiverged, Damaged: []string{"q-0"}, Intact: []string{"q-3"},
+		}
+		in.Settled.Replicas = map[settled.Group]replicas.Group{
+			{Account: "A", Stream: "S"}: {Title: "stream A/S", Finding: finding},
+		}
+	}
+
+	expectDecisions(t, map[string]decideCase{
+		"all answer":    {in: given(removed, differing), want: "q-3 Removed", waiting: "stream A/S differ"},
+		"one is silent": {in: given(removed, differing, silent("q-1")), want: "q-3 Removed", waiting: "q-1"},
+	})
+}
+
 func TestEachPhaseChecksItsPreconditions(t *testing.T) {
 	evacuating := phase(v1beta1.RemovalEvacuating)
 	removed := phase(v1beta1.RemovalRemoved)

@@ -214,7 +214,13 @@ func (v *view) checkAvailable(name string) wait.Wait {
 }
 
 // checkSafe blocks while damaged replicas or unhealthy servers make it unsafe to take the server out.
-func (v *view) checkSafe() wait.Wait { return step.First(v.checkDamage(), v.checkHealth()) }
+func (v *view) checkSafe() wait.Wait {
+	damaged := v.checkDamage()
+	if damaged.Gate == damage.GateCompared && len(v.Settled.Silent) > 0 {
+		return step.First(v.checkHealth(), damaged) // a brief difference must not hide the server that is down
+	}
+	return step.First(damaged, v.checkHealth())
+}
 
 // verdictForGates returns the verdict for the gates. A stalled catch-up may need a replacement, which would wait for
 // this removal, so it counts only if the removal takes a working replica from its group.
