@@ -1,0 +1,57 @@
+//go:build integration
+
+package backup
+
+import (
+	"archive/zip"
+	"encoding/json"
+	"os"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/test/support/must"
+)
+
+// releasedRun is what stock clients read from the sources when a run of the released backup was taken.
+type releasedRun struct {
+	Objects  map[string]object
+	Messages map[string][]string
+}
+
+// releasedBackup returns a copy of the encrypted backup that commit 0e08e278 wrote, and the contents of its two runs.
+// Users have such backups, so never write the files in testdata/released again.
+func releasedBackup(t *testing.T) (s schedule, runs []releasedRun) {
+	t.Helper()
+	s.Destination = directory(t, "secret")
+	archive := must.Get(zip.OpenReader("testdata/released/destination.zip")) // its paths are too long for a checkout
+	defer archive.Close()
+	must.Do(os.CopyFS(s.Directory, archive))
+	must.Do(json.Unmarshal(must.Get(os.ReadFile("testdata/released/contents.json")), &runs))
+	return s, runs
+}
+
+func TestReleasedBackupIsRestoredAndContinued(t *testing.T) {
+	t.Parallel()
+	s, runs := releasedBackup(t)
+	g := startGarage(t)
+	accounts := startNATS(t, "", 1)
+	buckets := []*bucket{g.bucket("first"), g.bucket("source")}
+
+	expectEqual(t, "runs", len(s.runs(t)), 2)
+	for i, want := range runs {
+		expectSuccess(t, s.task(task.Verify, i+1))
+		expectSuccess(t, s.restoreBucket(i+1, buckets[i]))
+		expectSuccess(t, s.restoreStreams(i+1, accounts[i], "ORDERS", "KV_config"))
+
+		expectEqual(t, "objects", buckets[i].contents(), want.Objects)
+		expectEqual(t, "messages", accounts[i].messages("ORDERS"), want.Messages["ORDERS"])
+		expectEqual(t, "keys", accounts[i].messages("KV_config"), want.Messages["KV_config"])
+		expectEqual(t, "the consumer's next message", nextSequence(t, accounts[i], "ORDERS", "billing"), 4)
+	}
+
+	s.garage = buckets[1].asSource()
+	s.expectVerifiedBackup(t, 3)
+	third := g.bucket("third")
+	expectSuccess(t, s.restoreBucket(3, third))
+	expectEqual(t, "objects of a new run", third.contents(), runs[1].Objects)
+}
