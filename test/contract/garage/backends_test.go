@@ -143,9 +143,15 @@ func newReal(t *testing.T, program realgarage.Program, s setup) cluster {
 		settings["consistency_mode"] = "degraded"
 	}
 
-	servers, err := realgarage.New(program, t.TempDir(), realgarage.Options{
+	return startReal(t, program, realgarage.Options{
 		Nodes: s.nodes, ReplicationFactor: s.factor, Settings: func(int) map[string]any { return settings },
 	})
+}
+
+// startReal starts servers that end with the test, and waits until they answer.
+func startReal(t *testing.T, program realgarage.Program, options realgarage.Options) realCluster {
+	t.Helper()
+	servers, err := realgarage.New(program, t.TempDir(), options)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -48,6 +48,13 @@ func (p *Process) Kill() error { return p.end(syscall.SIGKILL) }
 // nothing if the process is stopped.
 func (p *Process) Stop() error { return p.end(syscall.SIGTERM) }
 
+// Terminate stops a running process as a kubelet does: it sends SIGTERM, and SIGKILL after the grace period.
+func (p *Process) Terminate(grace time.Duration) error {
+	running := p.cmd.Process
+	defer time.AfterFunc(grace, func() { _ = running.Kill() }).Stop()
+	return p.Stop()
+}
+
 // Freeze sends SIGSTOP, so the process hangs with its connections open. Use Thaw or Kill to end that.
 func (p *Process) Freeze() error {
 	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {

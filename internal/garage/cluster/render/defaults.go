@@ -43,6 +43,7 @@ func (p *Plan) startedPool(name string) Started {
 func (p *Plan) finish(out *Node, set *metav1.ObjectMeta, pod *corev1.PodTemplateSpec, t template, started Started) {
 	p.defaults.Runtime.ApplyTo(pod)
 	p.completeSecurity(&pod.Spec, t)
+	p.keepEphemeralGracePeriod(pod, out.ConfigHash, started)
 	out.PodSpecHash = p.stamp(set, pod, out.ConfigMap.Name, out.ConfigHash)
 
 	source := p.defaults.ImageSource
@@ -51,6 +52,20 @@ func (p *Plan) finish(out *Node, set *metav1.ObjectMeta, pod *corev1.PodTemplate
 	}
 	source.ApplyTo(pod)
 	out.PodMetadata.Defaults = p.defaults
+}
+
+// keepEphemeralGracePeriod gives a storage node on an EmptyDir the grace period that it has started with, if nothing
+// else has changed. A restart would lose its data, so a rollout would wait forever.
+func (p *Plan) keepEphemeralGracePeriod(pod *corev1.PodTemplateSpec, configHash string, started Started) {
+	if EphemeralVolume(pod.Spec) == "" || pod.Labels[v1beta2.LabelTier] == v1beta2.TierGateway {
+		return
+	}
+
+	kept := *pod
+	kept.Spec.TerminationGracePeriodSeconds = started.Template.Spec.TerminationGracePeriodSeconds
+	if started.hasRevision(configHash, p.podSpecHash(&kept)) {
+		*pod = kept
+	}
 }
 
 // completeSecurity adds the defaults that the user's security contexts leave unset. An empty context asks for none.

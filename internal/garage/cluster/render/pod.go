@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
@@ -16,10 +15,13 @@ import (
 // ContainerGarage is the name of a node's container.
 const ContainerGarage = "garage"
 
+// GracePeriodSeconds is the time between SIGTERM and SIGKILL. Ten seconds after SIGTERM, Garage cancels its open
+// requests, and the cleanup of a cancelled overwrite can delete the object. A killed process runs no cleanup, and
+// Garage saves nothing when it exits. The other three seconds allow for a container runtime that is slow to kill.
+const GracePeriodSeconds int64 = 7
+
 const (
 	garageUser = 1000 // UID, GID and fsGroup
-	// gracePeriod is the termination grace period in seconds. Garage takes up to 18 seconds to stop.
-	gracePeriod = 60
 	// defaultLogFilter is the value of RUST_LOG if no log level is set.
 	defaultLogFilter = "garage=info"
 )
@@ -30,7 +32,7 @@ func (p *Plan) podSpec(t template, configMap string, disks volumes) corev1.PodSp
 		AutomountServiceAccountToken: new(false),
 		// A Service named garage-* would otherwise inject GARAGE_* variables.
 		EnableServiceLinks:            new(false),
-		TerminationGracePeriodSeconds: ptr.To[int64](gracePeriod),
+		TerminationGracePeriodSeconds: new(GracePeriodSeconds),
 		ServiceAccountName:            t.serviceAccountName,
 		ImagePullSecrets:              t.pullSecrets,
 		NodeSelector:                  t.NodeSelector,

@@ -10,11 +10,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/agent/metadatadir"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/scanner"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
@@ -60,7 +60,7 @@ func restartWithNewKey(ctx context.Context, env step.Env, node observe.Node) err
 
 	env.Events.Action(node.GarageNode, node.Pod, "NodeKeyDiscarded", "Restart",
 		"The node lost power before its key was on disk, and starts again with a new one")
-	return env.Applier.Delete(ctx, node.Pod, apply.At(node.Pod))
+	return backing.DeletePod(ctx, env.Applier, node.Pod)
 }
 
 // freeVolumes stops a node whose Pod keeps the task that discards its key from mounting the volumes. The node starts

@@ -4,10 +4,11 @@
 // other side, which a deleted Pod no longer sends. Peers that write nothing while the Pod stops therefore keep the
 // connection until five pings have failed, and a table sync that they send meanwhile waits for the RPC timeout.
 //
-// On SIGTERM, Garage closes its RPC connections at once and then waits up to ten seconds for open HTTP connections. The
-// operator keeps one idle connection to the Admin port of every Pod at all times. That is enough by itself,
-// because peers send their status every ten seconds. When it sees the Pod terminate, the operator also makes each peer
-// write to the node, and closes the connection as soon as all of them report the node as down.
+// On SIGTERM, Garage closes its RPC connections at once and then waits for open HTTP connections, until it is killed
+// after render.GracePeriodSeconds. The operator keeps one idle connection to the Admin port of every Pod at all times.
+// When it sees the Pod terminate, it makes each peer write to the node, and closes the connection as soon as all of
+// them report the node as down. If it cannot instruct a peer, it keeps the connection until the end. That peer notices
+// in time if it has clients, or if it sends its periodic status or ping meanwhile.
 //
 // # Crash safety
 //

@@ -222,22 +222,29 @@ func TestDecide(t *testing.T) {
 		"Pod on a dead host": {
 			change: all(accepted, func(in *Input) {
 				in.Nodes[2].Workload = nil
-				in.Nodes[2].Pod.DeletionTimestamp = &metav1.Time{Time: now.Add(-time.Second)}
+				in.Nodes[2].Pod.DeletionTimestamp = &metav1.Time{Time: now.Add(-time.Minute)}
 			}),
 			want: `\[\] \[Fencing\] .*powered off.*delete pod n2-0 --force`,
 		},
 		"Pod whose volumes do not unmount": {
 			change: all(accepted, func(in *Input) {
 				in.Nodes[2].Workload = nil
-				in.Nodes[2].Pod.DeletionTimestamp = &metav1.Time{Time: now.Add(-time.Second)}
+				in.Nodes[2].Pod.DeletionTimestamp = &metav1.Time{Time: now.Add(-time.Minute)}
 				in.Nodes[2].Pod.Status.Phase = corev1.PodFailed
 			}),
 			want: `\[\] \[Fencing\] .*has stopped, .*delete pod n2-0 --force`,
 		},
-		"Pod that has just terminated": {
+		"Pod that has just been killed": {
 			change: all(accepted, func(in *Input) {
 				in.Nodes[2].Workload = nil
 				in.Nodes[2].Pod.DeletionTimestamp = &metav1.Time{Time: now.Add(-time.Second)}
+			}),
+			want: `\[\] \[Fencing\] .*Waiting for Pod n2-0 .*`,
+		},
+		"Pod that has just terminated": {
+			change: all(accepted, func(in *Input) {
+				in.Nodes[2].Workload = nil
+				in.Nodes[2].Pod.DeletionTimestamp = &metav1.Time{Time: now.Add(-time.Minute)}
 				in.Nodes[2].Pod.DeletionGracePeriodSeconds = new(int64)
 			}),
 			want: `\[\] \[Fencing\] .*Waiting for Pod n2-0 .*`,

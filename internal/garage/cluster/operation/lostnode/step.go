@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/metadatarepair"
@@ -269,7 +270,7 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, kind Kind, no
 		err = requestAutomatically(ctx, env, node, map[string]string{refill.Key: refill.Token})
 	case Restart: // not counted as a recreation, because the policy restarts one Pod for each grace period
 		note = "Restarted the Pod, to find out whether its disk is still empty"
-		err = env.Applier.Delete(ctx, node.Pod, apply.At(node.Pod))
+		err = backing.DeletePod(ctx, env.Applier, node.Pod)
 	case Withdraw:
 		note = "Withdrew the automatic replacement, because its conditions no longer hold"
 		err = consent.Spend(ctx, env.Client, node.GarageNode, RequestAnnotations()...)

@@ -290,14 +290,17 @@ func (d *decision) awaitReplacement(lost v1beta2.LostNode, node observe.Node) wa
 		wait.Kubectl("delete", node.GarageNode)...))
 }
 
-// isOverdue reports whether a deleted Pod has outlived its grace period. The kubelet reports that a Pod has terminated
-// by deleting it again without a grace period, which moves its deadline, so such a Pod does not count.
+// removalDelay is how long a working kubelet may take to remove a Pod after the end of its grace period.
+const removalDelay = 45 * time.Second
+
+// isOverdue reports whether a deleted Pod should be gone by now. The kubelet reports that a Pod has terminated by
+// deleting it again without a grace period, which moves its deadline, so such a Pod does not count.
 func isOverdue(pod *corev1.Pod, now time.Time) bool {
 	if pod == nil || pod.DeletionTimestamp == nil {
 		return false
 	}
 	hasGracePeriod := pod.DeletionGracePeriodSeconds == nil || *pod.DeletionGracePeriodSeconds > 0
-	return hasGracePeriod && now.After(pod.DeletionTimestamp.Time)
+	return hasGracePeriod && now.Sub(pod.DeletionTimestamp.Time) > removalDelay
 }
 
 // awaitFencing returns the wait for the process of a lost node to stop.

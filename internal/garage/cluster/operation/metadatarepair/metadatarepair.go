@@ -22,6 +22,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -120,7 +121,7 @@ func (s *subject) act(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	node := s.node
 	switch {
 	case next == Stop && node.GarageNode.InPool():
-		return env.Applier.Delete(ctx, node.Pod, apply.At(node.Pod))
+		return backing.DeletePod(ctx, env.Applier, node.Pod)
 	case next == Stop:
 		return node.Workload.Stop(ctx, env.Applier)
 	case next == DeleteTask:

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -22,7 +23,7 @@ import (
 )
 
 // EndpointRemovalDelay is the time between removing a Pod from the S3 Service and deleting it, so that proxies stop
-// routing to it. A terminating Garage process accepts connections for up to ten seconds without serving them.
+// routing to it. A terminating Garage process accepts connections without serving them.
 const EndpointRemovalDelay = 2 * time.Second
 
 // Actor executes rollout plans.
@@ -114,7 +115,7 @@ func (a *Actor) replace(
 			if node.Pod == nil || node.Pod.DeletionTimestamp != nil {
 				return transaction.Stale("the Pod was deleted")
 			}
-			return a.Applier.Delete(ctx, node.Pod, apply.At(node.Pod))
+			return backing.DeletePod(ctx, a.Applier, node.Pod)
 		},
 	})
 }

@@ -158,7 +158,7 @@ kind: StatefulSet
 metadata:
   annotations:
     garage.rajsingh.info/config-hash: d5043a93b62829ea
-    garage.rajsingh.info/pod-spec-hash: bfbe7219205fa975
+    garage.rajsingh.info/pod-spec-hash: 59b2006f6c1f5ebd
   labels:
     app.kubernetes.io/component: storage
     app.kubernetes.io/instance: demo
@@ -185,7 +185,7 @@ spec:
     metadata:
       annotations:
         garage.rajsingh.info/config-hash: d5043a93b62829ea
-        garage.rajsingh.info/pod-spec-hash: bfbe7219205fa975
+        garage.rajsingh.info/pod-spec-hash: 59b2006f6c1f5ebd
       labels:
         app.kubernetes.io/component: storage
         app.kubernetes.io/instance: demo
@@ -285,7 +285,7 @@ spec:
         runAsUser: 1000
         seccompProfile:
           type: RuntimeDefault
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 7
       topologySpreadConstraints:
       - labelSelector:
           matchLabels:

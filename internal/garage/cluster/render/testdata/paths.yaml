@@ -165,7 +165,7 @@ kind: StatefulSet
 metadata:
   annotations:
     garage.rajsingh.info/config-hash: 3429b3a8f530e89f
-    garage.rajsingh.info/pod-spec-hash: a1b5a1dd06a71d18
+    garage.rajsingh.info/pod-spec-hash: 52c26c54a8240907
   labels:
     app.kubernetes.io/component: storage
     app.kubernetes.io/instance: demo
@@ -192,7 +192,7 @@ spec:
     metadata:
       annotations:
         garage.rajsingh.info/config-hash: 3429b3a8f530e89f
-        garage.rajsingh.info/pod-spec-hash: a1b5a1dd06a71d18
+        garage.rajsingh.info/pod-spec-hash: 52c26c54a8240907
       labels:
         app.kubernetes.io/component: storage
         app.kubernetes.io/instance: demo
@@ -285,7 +285,7 @@ spec:
         runAsUser: 1000
         seccompProfile:
           type: RuntimeDefault
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 7
       topologySpreadConstraints:
       - labelSelector:
           matchLabels:

@@ -94,7 +94,7 @@ metadata:
   annotations:
     garage.rajsingh.info/config-hash: 95986b1bb05d5944
     garage.rajsingh.info/node-local-pool-spec: '{"name":"multi","capacity":"1Gi","metadata":{"hostPath":"/m"},"dataPaths":[{"path":"/data/old","hostPath":"/old","readOnly":true},{"path":"/data/new","hostPath":"/new","hostPathType":"DirectoryOrCreate","capacity":"2Gi"}],"network":{"rpcPublicAddrTemplate":"{nodeName}.example.com:3901"},"podTemplate":{"extraContainers":[{"image":"sidecar","name":"sidecar"}]}}'
-    garage.rajsingh.info/pod-spec-hash: 7e2b7d4067fd39f3
+    garage.rajsingh.info/pod-spec-hash: ee72f196be1d1da9
     garage.rajsingh.info/storage-disk-layout: '{"version":1,"disks":[{"path":"/data/metadata","hostPath":"/m"},{"path":"/data/old","hostPath":"/old","readOnly":true},{"path":"/data/new","hostPath":"/new","create":true}]}'
   labels:
     app.kubernetes.io/component: storage
@@ -116,7 +116,7 @@ spec:
     metadata:
       annotations:
         garage.rajsingh.info/config-hash: 95986b1bb05d5944
-        garage.rajsingh.info/pod-spec-hash: 7e2b7d4067fd39f3
+        garage.rajsingh.info/pod-spec-hash: ee72f196be1d1da9
       labels:
         app.kubernetes.io/component: storage
         app.kubernetes.io/instance: demo
@@ -209,7 +209,7 @@ spec:
         runAsUser: 1000
         seccompProfile:
           type: RuntimeDefault
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 7
       volumes:
       - configMap:
           name: demo-storage-multi-config-95986b1bb05d5944

@@ -145,7 +145,7 @@ kind: StatefulSet
 metadata:
   annotations:
     garage.rajsingh.info/config-hash: 1340e8683241fce8
-    garage.rajsingh.info/pod-spec-hash: 1b8c8e7c0524235d
+    garage.rajsingh.info/pod-spec-hash: 70d227e9379be57c
   labels:
     app.kubernetes.io/component: storage
     app.kubernetes.io/instance: demo
@@ -172,7 +172,7 @@ spec:
     metadata:
       annotations:
         garage.rajsingh.info/config-hash: 1340e8683241fce8
-        garage.rajsingh.info/pod-spec-hash: 1b8c8e7c0524235d
+        garage.rajsingh.info/pod-spec-hash: 70d227e9379be57c
       labels:
         app.kubernetes.io/component: storage
         app.kubernetes.io/instance: demo
@@ -261,7 +261,7 @@ spec:
         runAsUser: 1000
         seccompProfile:
           type: RuntimeDefault
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 7
       topologySpreadConstraints:
       - labelSelector:
           matchLabels:

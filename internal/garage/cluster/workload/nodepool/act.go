@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
@@ -104,7 +105,7 @@ func (a actor) deletePod(ctx context.Context, action membership.Action) error {
 			return err
 		}
 	}
-	return a.env.Applier.Delete(ctx, pod, apply.At(pod))
+	return backing.DeletePod(ctx, a.env.Applier, pod)
 }
 
 // mark applies an action to the labels and annotations of a Node.

@@ -126,6 +126,7 @@ func (in inventory) Locate(node *v1beta1.GarageNode, candidates []corev1.Pod) (b
 	}
 
 	found.member = node
+	found.pod = pod
 	return found, pod
 }
 
@@ -144,6 +145,8 @@ type workload struct {
 	set     *appsv1.DaemonSet
 	host    *corev1.Node
 	member  *v1beta1.GarageNode
+	// pod is the member's Pod, or nil.
+	pod *corev1.Pod
 	// compared has the result of Matches for each rendered DaemonSet, which the members of a pool share.
 	compared *sync.Map
 }
@@ -208,6 +211,10 @@ func (w workload) Update(ctx context.Context, applier *apply.Applier, desired re
 
 // Stop implements backing.Workload by removing the Node's activation label.
 func (w workload) Stop(ctx context.Context, applier *apply.Applier) error {
+	if err := backing.PrepareStop(ctx, applier, w.pod); err != nil {
+		return err
+	}
+
 	_, err := apply.Patch(ctx, applier.Client, w.host, func(host *corev1.Node) {
 		deactivate(host, hostpath.KeysOf(w.cluster), w.member.Spec.NodeLocalPoolName, isLost(w.cluster, w.member))
 	})

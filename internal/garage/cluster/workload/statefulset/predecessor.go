@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
@@ -75,7 +76,7 @@ func (predecessor) Update(context.Context, *apply.Applier, render.Node) error { 
 
 // Stop implements backing.Workload.
 func (p predecessor) Stop(ctx context.Context, applier *apply.Applier) error {
-	return applier.Delete(ctx, p.pod, apply.At(p.pod))
+	return backing.DeletePod(ctx, applier, p.pod)
 }
 
 // RequestedPodSpec implements backing.Workload.

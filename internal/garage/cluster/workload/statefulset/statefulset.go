@@ -70,30 +70,36 @@ type inventory []appsv1.StatefulSet
 
 // Locate implements backing.Inventory.
 func (sets inventory) Locate(node *v1beta1.GarageNode, candidates []corev1.Pod) (backing.Workload, *corev1.Pod) {
-	var found backing.Workload
+	var set *appsv1.StatefulSet
 	for i := range sets {
 		if sets[i].Name == node.Name && metav1.IsControlledBy(&sets[i], node) {
-			found = Workload{Node: node, Set: &sets[i]}
+			set = &sets[i]
 		}
 	}
 
+	var own *corev1.Pod
 	name := render.PodName(node.Name)
 	for i := range candidates {
 		pod := &candidates[i]
-		if found == nil && isPredecessor(node, pod) {
+		if set == nil && isPredecessor(node, pod) {
 			return predecessor{node: node, pod: pod}, pod
 		}
-		if pod.Name == name && pod.Labels[v1beta2.LabelNode] == node.Name && controls(found, pod) {
-			return found, pod
+		if pod.Name == name && pod.Labels[v1beta2.LabelNode] == node.Name && controls(set, pod) {
+			own = pod
+			break
 		}
 	}
-	return found, nil
+
+	if set == nil {
+		return nil, own
+	}
+	return Workload{Node: node, Set: set, pod: own}, own
 }
 
 // controls reports whether the Pod belongs to set or, if set is nil, to a StatefulSet that no longer exists.
-func controls(set backing.Workload, pod *corev1.Pod) bool {
+func controls(set *appsv1.StatefulSet, pod *corev1.Pod) bool {
 	owner := metav1.GetControllerOf(pod)
-	return owner != nil && owner.Kind == "StatefulSet" && (set == nil || owner.UID == set.UID())
+	return owner != nil && owner.Kind == "StatefulSet" && (set == nil || owner.UID == set.UID)
 }
 
 // Templates implements backing.Inventory.
@@ -105,6 +111,9 @@ func (sets inventory) Templates() []corev1.PodTemplateSpec {
 type Workload struct {
 	Node *v1beta1.GarageNode
 	Set  *appsv1.StatefulSet
+
+	// pod is the node's Pod, or nil.
+	pod *corev1.Pod
 }
 
 // UID implements backing.Workload.
@@ -147,6 +156,9 @@ func (w Workload) Update(ctx context.Context, applier *apply.Applier, desired re
 
 // Stop implements backing.Workload by deleting the StatefulSet, which retains its PVCs.
 func (w Workload) Stop(ctx context.Context, applier *apply.Applier) error {
+	if err := backing.PrepareStop(ctx, applier, w.pod); err != nil {
+		return err
+	}
 	return applier.Delete(ctx, w.Set, apply.At(w.Set))
 }
 
