@@ -165,14 +165,14 @@ func Rook() System {
 
 // Backup returns the backup controller with its agent.
 func Backup() System {
-	repository, tag, _ := strings.Cut(images.BackupAgent, ":")
+	repository, _, _ := strings.Cut(images.BackupAgent, ":")
 	return System{
 		Name: images.Backup, Release: Namespace + "-backup", chart: "holdfast-backup", valuesKey: "controller",
-		program: "backup-controller", tag: "dev", serverImage: images.BackupAgent,
+		program: "backup-controller", tag: "dev", lease: "backup.holdfast.dev", serverImage: images.BackupAgent,
 		kind:   &backupv1alpha1.HoldfastBackupSchedule{},
 		kinds:  "holdfastbackupschedules,holdfastbackups,holdfastrestores,holdfastcopies",
 		label:  backupv1alpha1.LabelOperation,
-		values: []string{"agent.image.repository=" + repository, "agent.image.tag=" + tag},
+		values: []string{"agent.image.repository=" + repository},
 	}
 }
 
@@ -194,6 +194,9 @@ func (s System) Images(box *toolbox.Box) []string {
 // settings returns the argument of Helm's --set flag.
 func (s System) settings(extra ...string) string {
 	values := []string{s.valuesKey + ".image.repository=" + s.repository(), s.valuesKey + ".image.tag=" + s.tag}
+	if s.Name == images.Backup {
+		values = append(values, "agent.image.tag="+s.tag)
+	}
 	for _, key := range slices.Sorted(maps.Keys(s.controllers)) {
 		values = append(values, fmt.Sprintf("%s.enabled=%t", key, s.controllers[key]),
 			key+".image.repository="+s.repositoryOf(key), key+".image.tag="+s.tag)

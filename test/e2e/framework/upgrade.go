@@ -29,7 +29,8 @@ func (f *Test) LoadRetagged(ref, tag string) {
 }
 
 // InstallFrom builds the systems' operators from a commit of this repository, and installs that commit's charts.
-func (f *Test) InstallFrom(commit string, systems ...System) {
+// It returns the directory in which the commit is checked out.
+func (f *Test) InstallFrom(commit string, systems ...System) string {
 	f.Helper()
 	ctx := f.Context()
 	root := f.TempDir()
@@ -55,6 +56,7 @@ func (f *Test) InstallFrom(commit string, systems ...System) {
 		system.tag = "earlier"
 		f.Must(f.installChart(ctx, system, filepath.Join(root, "charts", system.chart)))
 	}
+	return root
 }
 
 // Upgrade installs the current code as a release with a higher chart version and new operator image tags. values are

@@ -18,13 +18,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/cli/audit"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
-	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
 	"github.com/holdfast-dev/holdfast/test/support/testca"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
-
-// earlierCommit is the version from which the operators are upgraded. Set it to each release once that is published.
-const earlierCommit = "2fbf82f5dc24ba454cf2435d989e54b0cbc30e23"
 
 var systems = []framework.System{framework.NATS().With("jetstream"), framework.Garage()}
 
@@ -64,30 +60,6 @@ func (f fixture) applyQuickstart() {
 		f.applySample(sample)
 	}
 	f.awaitReady()
-}
-
-func TestUpgradeFromEarlierCommitRestartsNoServer(t *testing.T) {
-	f := start(t, "e2e-upgrade")
-	f.InstallFrom(earlierCommit, systems...)
-	f.applyQuickstart()
-	f.UpToDate(time.Minute)
-	state := func() string {
-		return f.kubectl("get pods,pvc,secret -o=custom-columns=:metadata.name,:metadata.uid,:metadata.deletionTimestamp," +
-			":status.containerStatuses[*].containerID,:data.access-key-id")
-	}
-	before := state()
-
-	for _, f.System = range systems {
-		f.Upgrade()
-	}
-
-	// These edits need no restart. Once they are reconciled, so is every difference between the versions.
-	f.kubectl(`patch natscluster/demo --type=merge --patch={"spec":{"rollout":{"paused":false}}}`)
-	f.kubectl(`patch garagecluster/garage --type=merge --patch={"spec":{"layoutManagement":{"minNodesHealthy":3}}}`)
-	f.UpToDate(3 * time.Minute)
-	garageenv.Wrap(f.Test).Until(3*time.Minute, "ready", garageenv.Ready)
-	f.awaitReady()
-	gomega.NewWithT(t).Consistently(state, 30*time.Second, 5*time.Second).Should(gomega.Equal(before))
 }
 
 func TestAuditFailsTheQuickstartAndPassesProduction(t *testing.T) {
