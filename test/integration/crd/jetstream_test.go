@@ -4,6 +4,7 @@ package crd
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/onsi/gomega"
@@ -30,6 +31,9 @@ func init() {
 			k.column + " .status.name", `Ready .status.conditions[?(@.type=="Ready")].status`,
 			`Synced .status.conditions[?(@.type=="Synced")].status`, `Reason .status.conditions[?(@.type=="Synced")].reason`,
 			"Age .metadata.creationTimestamp",
+		}
+		if plural != "natsconsumers" {
+			kind.columns = slices.Insert(kind.columns, 1, "Replicas .status.server.replicaCount")
 		}
 		kinds[file] = kind
 		defaults[file+" .spec.adoptionPolicy"] = "Never"

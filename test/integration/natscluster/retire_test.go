@@ -85,7 +85,7 @@ func TestRetireAMemberOfTheSample(t *testing.T) {
 	west := l.kubelet.ProxyService("west", render.PortClient)
 	fill(t, l.clientURL("east-0"), 3)
 	l.Create("NatsConnection", "app", `servers: ["`+west+`"]`)
-	l.Create("NatsStream", "pinned", "connectionRef: {name: app}", "placement: {cluster: east}")
+	l.Create("NatsStream", "pinned", "connectionRef: {name: app}", "replicas: 1, placement: {cluster: east}")
 	l.untilReady("NatsStream", "pinned")
 
 	l.expectPlugin(removeEast+" --rescue --yes --accept-loss west", "^exit 2: .*is online")

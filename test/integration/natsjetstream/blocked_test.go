@@ -34,17 +34,19 @@ func TestFirstSeqNeverPurgesAnExistingStream(t *testing.T) {
 	f.Expect(f.stream("created").Config.FirstSeq).To(gomega.BeEquivalentTo(50))
 }
 
-func TestAckLimitNamesTheConsumersThatARestartCanLose(t *testing.T) {
+func TestAckLimitIsRefusedWhileARestartWouldLoseAConsumer(t *testing.T) {
 	f := start(t)
 	stream := f.createSynced("Stream", "s", "")
 	f.ok(f.js.CreatePushConsumer(t.Context(), "s", jetstream.ConsumerConfig{
 		Durable: "c", DeliverSubject: "out", AckPolicy: jetstream.AckNonePolicy,
 	}))
-	f.edit(stream, "consumerLimits: {maxAckPending: 5}", synced)
+	f.edit(stream, "consumerLimits: {maxAckPending: 5}", "Ready=False/Conflict", "applies to consumer c")
 
 	f.restartServer()
-	f.Expect(f.consumer("s", "c")).To(gomega.BeNil())
-	f.awaitNote("up to 1 consumer of stream s, because the spec changes consumerLimits")
+	f.Expect(f.consumer("s", "c")).NotTo(gomega.BeNil())
+
+	f.Must(f.js.DeleteConsumer(t.Context(), "s", "c"))
+	f.await(stream, synced)
 }
 
 func (f *fixture) restartServer() {

@@ -41,9 +41,9 @@ func (f *fixture) documentedPermissions() (p jwt.Permissions) {
 	guide, err := os.ReadFile("../../../docs/how-to/jetstream-connections.md")
 	f.Must(err)
 	p.Pub.Allow = regexp.MustCompile(`\$JS\.(API|SNAPSHOT)[A-Z.*>]+`).FindAllString(string(guide), -1)
-	p.Sub.Allow = regexp.MustCompile(`_INBOX[a-z.>-]+`).FindAllString(string(guide), -1)
+	p.Sub.Allow = regexp.MustCompile(`_INBOX[a-z.>-]+|\$JS\.EVENT[A-Z.*>]+`).FindAllString(string(guide), -1)
 	f.Expect(p.Pub.Allow).NotTo(gomega.BeEmpty())
-	f.Expect(p.Sub.Allow).To(gomega.ConsistOf("_INBOX.jetstream-controller.>"))
+	f.Expect(p.Sub.Allow).To(gomega.ConsistOf("_INBOX.jetstream-controller.>", "$JS.EVENT.ADVISORY.>"))
 	return p
 }
 

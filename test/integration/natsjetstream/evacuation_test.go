@@ -33,7 +33,7 @@ func TestTransferAndEvacuationLoseNoMessages(t *testing.T) {
 	}
 	pinned := f.createSynced("Stream", "ledger-0",
 		onOrders+"replicas: 3, subjects: [ledger.ledger.0], placement: {cluster: east}")
-	f.createSynced("ObjectStore", "files", onOrders)
+	f.createSynced("ObjectStore", "files", onOrders+"replicas: 1")
 	ledger := f.startLedger(2, 1)
 
 	wrong := f.sample("jetstream-evacuation.yaml", "site:west", "east-2")[0]

@@ -4,7 +4,6 @@ package natsjetstream
 
 import (
 	"testing"
-	"time"
 
 	"github.com/onsi/gomega"
 	eventsv1 "k8s.io/api/events/v1"
@@ -31,7 +30,7 @@ func TestExpiryNamesTheInheritedThreshold(t *testing.T) {
 func TestExpiryIsNoticedBetweenResyncsWithoutReadingOtherConsumers(t *testing.T) {
 	tier.FullOnly(t)
 	f := newFixture(t, 1)
-	f.period = 365 * 24 * time.Hour // no resync falls into the test
+	f.period = noResync
 	f.serve(1, nil)
 	f.connect()
 	f.run(f.user, f.intercept)

@@ -51,12 +51,12 @@ func TestRefusalNamesWhatTheServersLack(t *testing.T) {
 		"spec.maxBytes", "spec.jetstream.limits.maxFileStore")
 	f.edit(second, "maxBytes: 1Gi", synced)
 
-	f.await(f.create("Stream", "cache", "storage: Memory, maxBytes: 2Gi"), "needs 2Gi of memory on a server",
-		"maxMemoryStore")
+	f.await(f.create("Stream", "cache", "storage: Memory, maxBytes: 2Gi"), "needs 2Gi of memory on 3 servers",
+		"maxMemoryStore", "spec.replicas is not set")
 	f.await(f.create("Stream", "wide", "replicas: 5"), "needs 5 servers", "Lower spec.replicas")
 	f.await(f.create("Stream", "tagged", "placement: {tags: [ssd]}"), "with matching tags", "'ssd'", "spec.serverTags")
 
-	f.createSynced("Stream", "single", "")
+	f.createSynced("Stream", "single", "replicas: 1")
 	f.await(f.create("Consumer", "c", "streamRef: {name: single}, replicas: 3"), "3 replicas, and stream single has 1")
 }
 
@@ -68,8 +68,9 @@ func TestRefusalNamesTheLimitOfTheAccount(t *testing.T) {
 	})
 	f.createSynced("Stream", "first", "replicas: 3, maxBytes: 2Gi, maxConsumers: 1")
 
-	second := f.create("Stream", "second", "replicas: 3, maxBytes: 2Gi")
-	f.await(second, "may use 10Gi of file storage, its other streams reserve 6Gi, and this one needs 6Gi", "diskStorage")
+	second := f.create("Stream", "second", "maxBytes: 2Gi")
+	f.await(second, "may use 10Gi of file storage, its other streams reserve 6Gi, and this one needs 6Gi", "diskStorage",
+		"asks for 3 replicas, because spec.replicas is not set", "set spec.replicas to 1")
 
 	f.edit(second, "replicas: 1, maxBytes: 4Gi", "allows 3Gi of file storage per stream", "diskMaxStreamBytes")
 	f.edit(second, "maxBytes: 1Gi", synced)

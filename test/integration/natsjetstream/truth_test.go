@@ -228,7 +228,7 @@ func TestReplicasOfAConsumerAndItsStream(t *testing.T) {
 	f.serve(3, nil)
 	f.connect()
 	f.run(f.user, f.intercept)
-	stream := f.createSynced("Stream", "s", "")
+	stream := f.createSynced("Stream", "s", "replicas: 1")
 	consumer := f.createSynced("Consumer", "c", "streamRef: {name: s}")
 	f.edit(consumer, "replicas: 3", "Ready=False/Conflict", "10126")
 

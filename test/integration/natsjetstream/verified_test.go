@@ -317,7 +317,8 @@ func TestBusyInterestStreamMovesOnlyUnderLimitsRetention(t *testing.T) {
 		f.Expect(state.Msgs).To(gomega.Equal(state.LastSeq), name)
 	}
 
-	declared := f.createSynced("Stream", "declared", onOrders+"retention: Interest, placement: {cluster: east}")
+	declared := f.createSynced("Stream", "declared",
+		onOrders+"replicas: 1, retention: Interest, placement: {cluster: east}")
 	keepBusy(f.js, "declared")
 	f.edit(declared, "replicas: 3", "InterestStreamIdle")
 	f.edit(declared, "replicas: 1, placement: {cluster: west}", "InterestStreamIdle")

@@ -30,7 +30,7 @@ func TestPlanTakesACommitAsAWhole(t *testing.T) {
 		0,
 		"Create consumer billing",
 		"Create consumer audit",
-		"Create stream ORDERS",
+		"Create stream ORDERS with 1 replica",
 	)
 
 	connection := manifest("NatsConnection", "new",
@@ -72,9 +72,11 @@ func TestPlanAcceptsNewClustersWithTheirResources(t *testing.T) {
 		return manifest("NatsConsumer", "billing", "streamRef: {name: orders}") +
 			manifest("NatsStream", "orders", "connectionRef: {name: demo}") +
 			manifest("NatsConnection", "demo", fmt.Sprintf(`servers: ["nats://demo.%s.svc:4222"]`, namespace)) +
-			manifest("NatsCluster", "demo", "version: 2.15.0, replicas: 1")
+			manifest("NatsCluster", "demo", "version: 2.15.0, replicas: 1, jetstream: {}")
 	}
-	f.expect("plan -f "+f.file(all(f.Namespace)), 0, "Create consumer billing", "Create stream orders")
+	f.expect("plan -f "+f.file(all(f.Namespace)), 0, "Create consumer billing", "Create stream orders with 1 replica")
+	f.expect("plan -f "+f.file(strings.Replace(all(f.Namespace), "replicas: 1", "replicas: 3", 1)), 0,
+		"Create stream orders with 3 replicas")
 
 	const namespace = "---\n{apiVersion: v1, kind: Namespace, metadata: {name: fresh}}\n"
 	moved := strings.ReplaceAll(all("fresh"), "metadata: {", "metadata: {namespace: fresh, ")

@@ -109,7 +109,9 @@ type StorageConfig struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="storage is immutable"
 	Storage StorageType `json:"storage,omitempty" nats:"storage"`
-	// replicas is the number of replicas. Defaults to 1, and 0 is the same as no value.
+	// replicas is the number of replicas. Without it, or with 0, an existing stream or bucket keeps its number and a new
+	// one gets 3. A new one gets 1 if the NATS cluster has fewer than three servers, or if its other settings or the
+	// account's tiers allow only one. status.server.replicaCount has the result.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=5

@@ -17,6 +17,11 @@ const (
 	//   - On: NatsStream, NatsKeyValue
 	//   - Value: The value that the status gives, or in the same edit the name of an unreachable or external origin
 	AnnotationAcceptMirrorLag = "jetstream.nats.mikluko.io/accept-mirror-lag"
+	// AnnotationAcceptLaggingReplicas applies an edit of what a stream keeps, or adds a consumer to an Interest stream,
+	// without waiting for a replica that is behind. That replica can delete messages under the old settings.
+	//   - On: NatsStream, NatsKeyValue, NatsObjectStore, NatsConsumer
+	//   - Value: The value that the status gives, which applies to one edit
+	AnnotationAcceptLaggingReplicas = "jetstream.nats.mikluko.io/accept-lagging-replicas"
 	// AnnotationReleased lists the streams and consumers that no resource may create, mark, change or delete through a
 	// NatsConnection. `kubectl holdfast release` sets it, and also removes their markers.
 	//   - On: NatsConnection
@@ -76,6 +81,8 @@ const (
 	ReasonDataLossSuspected = "DataLossSuspected"
 	// ReasonWouldDiscard means that the change would discard data without consent.
 	ReasonWouldDiscard = "WouldDiscard"
+	// ReasonReplicaBehind means that a change of what a stream keeps waits for a replica that is down or catching up.
+	ReasonReplicaBehind = "ReplicaBehind"
 	// ReasonReleased means that the server object was handed back to its application. See AnnotationReleased.
 	ReasonReleased = "Released"
 	// ReasonDisplaced means that a copy of the resource in another Kubernetes cluster now owns the object.

@@ -9,6 +9,7 @@ import (
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:path=natsobjectstores,singular=natsobjectstore,scope=Namespaced,categories=holdfast;nats
 // +kubebuilder:printcolumn:name="Bucket",type=string,JSONPath=`.status.name`
+// +kubebuilder:printcolumn:name="Replicas",type=integer,JSONPath=`.status.server.replicaCount`
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
 // +kubebuilder:printcolumn:name="Synced",type=string,JSONPath=`.status.conditions[?(@.type=="Synced")].status`
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Synced")].reason`

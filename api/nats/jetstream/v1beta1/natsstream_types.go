@@ -5,11 +5,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+// Each forbidden combination of fields has two rules, so that a stored resource with that combination can still be
+// edited and deleted. One applies to a creation, the only request in which the object has no status. The other refuses
+// an update that introduces the combination. A single rule would need optionalOldSelf, which Kubernetes 1.29 lacks.
+
 // NatsStream manages a JetStream stream.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:path=natsstreams,singular=natsstream,scope=Namespaced,categories=holdfast;nats
 // +kubebuilder:printcolumn:name="Stream",type=string,JSONPath=`.status.name`
+// +kubebuilder:printcolumn:name="Replicas",type=integer,JSONPath=`.status.server.replicaCount`
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
 // +kubebuilder:printcolumn:name="Synced",type=string,JSONPath=`.status.conditions[?(@.type=="Synced")].status`
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Synced")].reason`
@@ -20,6 +25,14 @@ import (
 // +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.retention) || !has(self.spec.retention) || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.retention == 'WorkQueue') == (has(oldSelf.status.server.immutableFields) && 'retention' in oldSelf.status.server.immutableFields) : !(self.spec.retention == 'WorkQueue') || self.spec.adoptionPolicy != 'Never')",message="retention cannot change to or from WorkQueue",fieldPath=".spec.retention"
 // +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.allowMsgCounter) || !has(self.spec.allowMsgCounter) || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.allowMsgCounter) == (has(oldSelf.status.server.immutableFields) && 'allowMsgCounter' in oldSelf.status.server.immutableFields) : !(self.spec.allowMsgCounter) || self.spec.adoptionPolicy != 'Never')",message="allowMsgCounter is immutable",fieldPath=".spec.allowMsgCounter"
 // +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.persistMode) || !has(self.spec.persistMode) || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.persistMode == 'Async') == (has(oldSelf.status.server.immutableFields) && 'persistMode' in oldSelf.status.server.immutableFields) : !(self.spec.persistMode == 'Async') || self.spec.adoptionPolicy != 'Never')",message="persistMode is immutable",fieldPath=".spec.persistMode"
+// +kubebuilder:validation:XValidation:rule="has(self.status) || !(has(self.spec.sealed) && self.spec.sealed && has(self.spec.allowMsgSchedules) && self.spec.allowMsgSchedules)",message="sealed cannot be combined with allowMsgSchedules, because NATS cannot load such a stream after a restart",fieldPath=".spec.sealed"
+// +kubebuilder:validation:XValidation:rule="!(has(self.spec.sealed) && self.spec.sealed && has(self.spec.allowMsgSchedules) && self.spec.allowMsgSchedules) || has(oldSelf.spec.sealed) && oldSelf.spec.sealed && has(oldSelf.spec.allowMsgSchedules) && oldSelf.spec.allowMsgSchedules",message="sealed cannot be combined with allowMsgSchedules, because NATS cannot load such a stream after a restart",fieldPath=".spec.sealed"
+// +kubebuilder:validation:XValidation:rule="has(self.status) || !(has(self.spec.sealed) && self.spec.sealed && has(self.spec.allowMsgCounter) && self.spec.allowMsgCounter)",message="sealed cannot be combined with allowMsgCounter, because NATS cannot load such a stream after a restart",fieldPath=".spec.sealed"
+// +kubebuilder:validation:XValidation:rule="!(has(self.spec.sealed) && self.spec.sealed && has(self.spec.allowMsgCounter) && self.spec.allowMsgCounter) || has(oldSelf.spec.sealed) && oldSelf.spec.sealed && has(oldSelf.spec.allowMsgCounter) && oldSelf.spec.allowMsgCounter",message="sealed cannot be combined with allowMsgCounter, because NATS cannot load such a stream after a restart",fieldPath=".spec.sealed"
+// +kubebuilder:validation:XValidation:rule="has(self.status) || !(has(self.spec.sealed) && self.spec.sealed && has(self.spec.subjectDeleteMarkerTTL) && self.spec.subjectDeleteMarkerTTL.matches('[1-9]'))",message="sealed cannot be combined with subjectDeleteMarkerTTL, because NATS cannot rebuild a replica of such a stream",fieldPath=".spec.sealed"
+// +kubebuilder:validation:XValidation:rule="!(has(self.spec.sealed) && self.spec.sealed && has(self.spec.subjectDeleteMarkerTTL) && self.spec.subjectDeleteMarkerTTL.matches('[1-9]')) || has(oldSelf.spec.sealed) && oldSelf.spec.sealed && has(oldSelf.spec.subjectDeleteMarkerTTL) && oldSelf.spec.subjectDeleteMarkerTTL.matches('[1-9]')",message="sealed cannot be combined with subjectDeleteMarkerTTL, because NATS cannot rebuild a replica of such a stream",fieldPath=".spec.sealed"
+// +kubebuilder:validation:XValidation:rule="has(self.status) || !(has(self.spec.allowMsgCounter) && self.spec.allowMsgCounter && has(self.spec.subjectDeleteMarkerTTL) && self.spec.subjectDeleteMarkerTTL.matches('[1-9]'))",message="subjectDeleteMarkerTTL cannot be combined with allowMsgCounter, because NATS cannot load such a stream after a restart",fieldPath=".spec.subjectDeleteMarkerTTL"
+// +kubebuilder:validation:XValidation:rule="!(has(self.spec.allowMsgCounter) && self.spec.allowMsgCounter && has(self.spec.subjectDeleteMarkerTTL) && self.spec.subjectDeleteMarkerTTL.matches('[1-9]')) || has(oldSelf.spec.allowMsgCounter) && oldSelf.spec.allowMsgCounter && has(oldSelf.spec.subjectDeleteMarkerTTL) && oldSelf.spec.subjectDeleteMarkerTTL.matches('[1-9]')",message="subjectDeleteMarkerTTL cannot be combined with allowMsgCounter, because NATS cannot load such a stream after a restart",fieldPath=".spec.subjectDeleteMarkerTTL"
 type NatsStream struct {
 	metav1.TypeMeta `json:",inline"`
 	// metadata is the standard object metadata.
@@ -127,7 +140,8 @@ type StreamConfig struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1024
 	Sources []StreamSource `json:"sources,omitempty" nats:"sources"`
-	// sealed prevents adding and removing messages. Defaults to false. It cannot be disabled again.
+	// sealed prevents adding and removing messages. Defaults to false. It cannot be disabled again, or combined with
+	// allowMsgSchedules, allowMsgCounter or subjectDeleteMarkerTTL.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self || !oldSelf",message="sealed cannot be disabled"
 	Sealed *bool `json:"sealed,omitempty" nats:"sealed"`
@@ -167,7 +181,7 @@ type StreamConfig struct {
 	// +kubebuilder:validation:XValidation:rule="self || !oldSelf",message="allowMsgTTL cannot be disabled"
 	AllowMsgTTL *bool `json:"allowMsgTTL,omitempty" nats:"allow_msg_ttl"`
 	// subjectDeleteMarkerTTL is how long a marker remains after the last message of a subject expires. Defaults to 0s,
-	// which disables markers.
+	// which disables markers. It cannot be combined with allowMsgCounter.
 	// +optional
 	SubjectDeleteMarkerTTL Duration `json:"subjectDeleteMarkerTTL,omitempty" nats:"subject_delete_marker_ttl"`
 	// allowMsgCounter makes every subject a counter. Defaults to false. Immutable.

@@ -147,6 +147,10 @@ type ServerStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=255
 	Leader string `json:"leader,omitempty"`
+	// replicaCount is the number of replicas that a stream or bucket is configured to have, including the leader.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	ReplicaCount int64 `json:"replicaCount,omitempty"`
 	// replicas lists the followers.
 	// +optional
 	// +listType=atomic

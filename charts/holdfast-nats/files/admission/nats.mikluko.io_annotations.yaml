@@ -45,6 +45,7 @@ spec:
         'holdfast.dev/previous-cluster': {'kinds': 'GarageCluster, NatsConnection, HoldfastBackupSchedule', 'typo': '/previous|-cluster$'},
         'holdfast.dev/reclaim': {'kinds': '', 'typo': '/rec|aim$'},
         'holdfast.dev/verify': {'kinds': 'GarageCluster, NatsCluster', 'typo': '/ver|ify$'},
+        'jetstream.nats.mikluko.io/accept-lagging-replicas': {'kinds': 'NatsStream, NatsKeyValue, NatsObjectStore, NatsConsumer', 'typo': '/accept-lagg|ng-replicas$'},
         'jetstream.nats.mikluko.io/accept-message-loss': {'kinds': 'NatsConsumer', 'typo': '/accept-me|sage-loss$'},
         'jetstream.nats.mikluko.io/accept-mirror-lag': {'kinds': 'NatsStream, NatsKeyValue', 'typo': '/accept-m|rror-lag$'},
         'jetstream.nats.mikluko.io/accept-stream-loss': {'kinds': 'NatsStream, NatsKeyValue, NatsObjectStore', 'typo': '/accept-st|ream-loss$'},

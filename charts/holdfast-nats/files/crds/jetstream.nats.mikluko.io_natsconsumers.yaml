@@ -733,6 +733,12 @@ spec:
                     maxLength: 255
                     minLength: 1
                     type: string
+                  replicaCount:
+                    description: replicaCount is the number of replicas that a stream
+                      or bucket is configured to have, including the leader.
+                    format: int64
+                    minimum: 1
+                    type: integer
                   replicas:
                     description: replicas lists the followers.
                     items:

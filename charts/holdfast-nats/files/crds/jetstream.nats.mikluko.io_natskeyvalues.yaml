@@ -21,6 +21,9 @@ spec:
     - jsonPath: .status.name
       name: Bucket
       type: string
+    - jsonPath: .status.server.replicaCount
+      name: Replicas
+      type: integer
     - jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
@@ -302,8 +305,10 @@ spec:
                   which a restart can remove. Defaults to false.
                 type: boolean
               replicas:
-                description: replicas is the number of replicas. Defaults to 1, and
-                  0 is the same as no value.
+                description: |-
+                  replicas is the number of replicas. Without it, or with 0, an existing stream or bucket keeps its number and a new
+                  one gets 3. A new one gets 1 if the NATS cluster has fewer than three servers, or if its other settings or the
+                  account's tiers allow only one. status.server.replicaCount has the result.
                 format: int32
                 maximum: 5
                 minimum: 0
@@ -744,6 +749,12 @@ spec:
                     maxLength: 255
                     minLength: 1
                     type: string
+                  replicaCount:
+                    description: replicaCount is the number of replicas that a stream
+                      or bucket is configured to have, including the leader.
+                    format: int64
+                    minimum: 1
+                    type: integer
                   replicas:
                     description: replicas lists the followers.
                     items:

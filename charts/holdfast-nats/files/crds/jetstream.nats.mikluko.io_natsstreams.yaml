@@ -21,6 +21,9 @@ spec:
     - jsonPath: .status.name
       name: Stream
       type: string
+    - jsonPath: .status.server.replicaCount
+      name: Replicas
+      type: integer
     - jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
@@ -436,8 +439,10 @@ spec:
                   which a restart can remove. Defaults to false.
                 type: boolean
               replicas:
-                description: replicas is the number of replicas. Defaults to 1, and
-                  0 is the same as no value.
+                description: |-
+                  replicas is the number of replicas. Without it, or with 0, an existing stream or bucket keeps its number and a new
+                  one gets 3. A new one gets 1 if the NATS cluster has fewer than three servers, or if its other settings or the
+                  account's tiers allow only one. status.server.replicaCount has the result.
                 format: int32
                 maximum: 5
                 minimum: 0
@@ -479,8 +484,9 @@ spec:
                 - message: retention cannot change to or from WorkQueue
                   rule: (self == 'WorkQueue') == (oldSelf == 'WorkQueue')
               sealed:
-                description: sealed prevents adding and removing messages. Defaults
-                  to false. It cannot be disabled again.
+                description: |-
+                  sealed prevents adding and removing messages. Defaults to false. It cannot be disabled again, or combined with
+                  allowMsgSchedules, allowMsgCounter or subjectDeleteMarkerTTL.
                 type: boolean
                 x-kubernetes-validations:
                 - message: sealed cannot be disabled
@@ -598,7 +604,7 @@ spec:
               subjectDeleteMarkerTTL:
                 description: |-
                   subjectDeleteMarkerTTL is how long a marker remains after the last message of a subject expires. Defaults to 0s,
-                  which disables markers.
+                  which disables markers. It cannot be combined with allowMsgCounter.
                 maxLength: 64
                 minLength: 0
                 pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))*)$
@@ -925,6 +931,12 @@ spec:
                     maxLength: 255
                     minLength: 1
                     type: string
+                  replicaCount:
+                    description: replicaCount is the number of replicas that a stream
+                      or bucket is configured to have, including the leader.
+                    format: int64
+                    minimum: 1
+                    type: integer
                   replicas:
                     description: replicas lists the followers.
                     items:
@@ -1244,6 +1256,52 @@ spec:
             (has(oldSelf.status.server.immutableFields) && ''persistMode'' in oldSelf.status.server.immutableFields)
             : !(self.spec.persistMode == ''Async'') || self.spec.adoptionPolicy !=
             ''Never'')'
+        - fieldPath: .spec.sealed
+          message: sealed cannot be combined with allowMsgSchedules, because NATS
+            cannot load such a stream after a restart
+          rule: has(self.status) || !(has(self.spec.sealed) && self.spec.sealed &&
+            has(self.spec.allowMsgSchedules) && self.spec.allowMsgSchedules)
+        - fieldPath: .spec.sealed
+          message: sealed cannot be combined with allowMsgSchedules, because NATS
+            cannot load such a stream after a restart
+          rule: '!(has(self.spec.sealed) && self.spec.sealed && has(self.spec.allowMsgSchedules)
+            && self.spec.allowMsgSchedules) || has(oldSelf.spec.sealed) && oldSelf.spec.sealed
+            && has(oldSelf.spec.allowMsgSchedules) && oldSelf.spec.allowMsgSchedules'
+        - fieldPath: .spec.sealed
+          message: sealed cannot be combined with allowMsgCounter, because NATS cannot
+            load such a stream after a restart
+          rule: has(self.status) || !(has(self.spec.sealed) && self.spec.sealed &&
+            has(self.spec.allowMsgCounter) && self.spec.allowMsgCounter)
+        - fieldPath: .spec.sealed
+          message: sealed cannot be combined with allowMsgCounter, because NATS cannot
+            load such a stream after a restart
+          rule: '!(has(self.spec.sealed) && self.spec.sealed && has(self.spec.allowMsgCounter)
+            && self.spec.allowMsgCounter) || has(oldSelf.spec.sealed) && oldSelf.spec.sealed
+            && has(oldSelf.spec.allowMsgCounter) && oldSelf.spec.allowMsgCounter'
+        - fieldPath: .spec.sealed
+          message: sealed cannot be combined with subjectDeleteMarkerTTL, because
+            NATS cannot rebuild a replica of such a stream
+          rule: has(self.status) || !(has(self.spec.sealed) && self.spec.sealed &&
+            has(self.spec.subjectDeleteMarkerTTL) && self.spec.subjectDeleteMarkerTTL.matches('[1-9]'))
+        - fieldPath: .spec.sealed
+          message: sealed cannot be combined with subjectDeleteMarkerTTL, because
+            NATS cannot rebuild a replica of such a stream
+          rule: '!(has(self.spec.sealed) && self.spec.sealed && has(self.spec.subjectDeleteMarkerTTL)
+            && self.spec.subjectDeleteMarkerTTL.matches(''[1-9]'')) || has(oldSelf.spec.sealed)
+            && oldSelf.spec.sealed && has(oldSelf.spec.subjectDeleteMarkerTTL) &&
+            oldSelf.spec.subjectDeleteMarkerTTL.matches(''[1-9]'')'
+        - fieldPath: .spec.subjectDeleteMarkerTTL
+          message: subjectDeleteMarkerTTL cannot be combined with allowMsgCounter,
+            because NATS cannot load such a stream after a restart
+          rule: has(self.status) || !(has(self.spec.allowMsgCounter) && self.spec.allowMsgCounter
+            && has(self.spec.subjectDeleteMarkerTTL) && self.spec.subjectDeleteMarkerTTL.matches('[1-9]'))
+        - fieldPath: .spec.subjectDeleteMarkerTTL
+          message: subjectDeleteMarkerTTL cannot be combined with allowMsgCounter,
+            because NATS cannot load such a stream after a restart
+          rule: '!(has(self.spec.allowMsgCounter) && self.spec.allowMsgCounter &&
+            has(self.spec.subjectDeleteMarkerTTL) && self.spec.subjectDeleteMarkerTTL.matches(''[1-9]''))
+            || has(oldSelf.spec.allowMsgCounter) && oldSelf.spec.allowMsgCounter &&
+            has(oldSelf.spec.subjectDeleteMarkerTTL) && oldSelf.spec.subjectDeleteMarkerTTL.matches(''[1-9]'')'
     served: true
     storage: true
     subresources:

@@ -46,20 +46,37 @@ func Site(
 	return site, err
 }
 
-// runsAlone reports whether the URL and the domain lead only to the servers of a NatsCluster.
-func runsAlone(ctx context.Context, live client.Reader, url, domain string) (bool, error) {
+// ClusterOf returns the NatsCluster whose Service a connection's first URL would name. That resource may not exist.
+func ClusterOf(connection *natsv1beta1.NatsConnection) (key client.ObjectKey, isLocal bool) {
+	if len(connection.Spec.Servers) == 0 {
+		return key, false
+	}
+	return clusterAt(connection.Spec.Servers[0])
+}
+
+func clusterAt(url string) (key client.ObjectKey, isLocal bool) {
 	parts := localURL.FindStringSubmatch(url)
 	if parts == nil {
+		return key, false
+	}
+
+	name := parts[1] // from the headless Service
+	if name == "" {
+		name = parts[2]
+	}
+	return client.ObjectKey{Namespace: parts[3], Name: name}, true
+}
+
+// runsAlone reports whether the URL and the domain lead only to the servers of a NatsCluster.
+func runsAlone(ctx context.Context, live client.Reader, url, domain string) (bool, error) {
+	key, isLocal := clusterAt(url)
+	if !isLocal {
 		return false, nil
 	}
 
 	cluster := &unstructured.Unstructured{} // the kind may not be installed
 	cluster.SetGroupVersionKind(clusterv1beta1.GroupVersion.WithKind(clusterv1beta1.KindNatsCluster))
-	name := parts[1] // from the headless Service
-	if name == "" {
-		name = parts[2]
-	}
-	err := live.Get(ctx, client.ObjectKey{Namespace: parts[3], Name: name}, cluster)
+	err := live.Get(ctx, key, cluster)
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || meta.IsNoMatchError(err) {
 		return false, nil
 	}

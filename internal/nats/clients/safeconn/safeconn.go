@@ -2,7 +2,8 @@
 //
 // nats.go allocates whatever size a server announces, in a goroutine whose panic ends the process. This package sits
 // between the library and the network, and passes on only complete, well-formed operations that fit the memory budget.
-// To see them in plain text, it handles TLS and WebSocket itself. Its connections are for requests, not subscriptions.
+// To see them in plain text, it handles TLS and WebSocket itself. Its connections are for requests. The only
+// subscriptions that they support are those of WatchAdvisories.
 package safeconn
 
 import (
@@ -63,6 +64,8 @@ type conn struct {
 	mu        sync.Mutex
 	credit    int
 	requested time.Time
+	// advisoryCredit is the number of advisories that the client's subscriptions still allow.
+	advisoryCredit int
 }
 
 // Read returns only data that has been checked.
@@ -87,6 +90,7 @@ func (c *conn) Write(p []byte) (int, error) {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.grantAdvisories(p)
 	if requests := bytes.Count(p, []byte("PUB ")); requests > 0 {
 		c.credit = min(c.credit+requests*requestCredit, maxCredit)
 		c.requested = time.Now()
@@ -117,6 +121,12 @@ func (c *conn) readOperation() error {
 	isMessage := sizes != nil
 	if !isMessage && !controlLine.Match(line) {
 		return fmt.Errorf("%w: it is not the NATS protocol", ErrRejected)
+	}
+
+	if isMessage {
+		if isAdvisory, err := c.readAdvisory(line, string(sizes[2])); isAdvisory {
+			return err
+		}
 	}
 
 	if allowed := c.spendCredit(1, isMessage); !allowed {

@@ -42,6 +42,11 @@ func (c Config) Int(field string) int64 {
 	return value
 }
 
+// WithInt returns a copy of c in which a numeric field has the value.
+func (c Config) WithInt(field string, value int64) Config {
+	return c.With(Config{field: number(value)})
+}
+
 // Text returns the value of a string field, or "".
 func (c Config) Text(field string) string {
 	value, _ := c[field].(string)

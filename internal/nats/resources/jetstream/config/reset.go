@@ -20,7 +20,7 @@ var (
 	}
 )
 
-// initial returns the configuration that the server reports for a spec without fields, apart from derived values.
+// initial returns the configuration that the server reports for a request without fields, apart from derived values.
 func (s Spec) initial() Config {
 	if _, isConsumer := s.Fields.(*v1beta1.ConsumerConfig); isConsumer {
 		return s.Defaults().With(Config{"replay_policy": "instant"})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
@@ -40,13 +41,16 @@ func (c *Controller) setupConnections(mgr ctrlmanager.Manager, options controlle
 	loop := resource.NewReconciler(env, resource.Kind[*natsv1beta1.NatsConnection]{
 		Name:   natsv1beta1.KindNatsConnection,
 		Object: &natsv1beta1.NatsConnection{},
-		Forget: pool.Forget,
+		Forget: func(key client.ObjectKey) {
+			pool.Forget(key)
+			c.advisories.forgetConnection(key)
+		},
 		EventRules: resource.Always(events.Rules{Types: []string{v1beta1.ConditionReady}, Warnings: []string{
 			natsv1beta1.ReasonDisconnected, natsv1beta1.ReasonConnectionFailed,
 			natsv1beta1.ReasonSecretNotFound, natsv1beta1.ReasonInvalidSecret, natsv1beta1.ReasonInvalidSpec,
 		}}),
 		Start: func(s *resource.Session, connection *natsv1beta1.NatsConnection) resource.Handler {
-			return resource.Handler{Sync: func(ctx context.Context) error { return syncConnection(ctx, s, pool, connection) }}
+			return resource.Handler{Sync: func(ctx context.Context) error { return c.syncConnection(ctx, s, connection) }}
 		},
 	})
 
@@ -65,14 +69,17 @@ func (c *Controller) setupConnections(mgr ctrlmanager.Manager, options controlle
 	return errors.Join(poolErr, controllerErr)
 }
 
-func syncConnection(ctx context.Context, s *resource.Session, pool *connect.Pool, c *natsv1beta1.NatsConnection) error {
-	_, err := pool.Sync(ctx, c)
+func (c *Controller) syncConnection(
+	ctx context.Context, s *resource.Session, connection *natsv1beta1.NatsConnection,
+) error {
+	conn, err := c.access.Pool.Sync(ctx, connection)
 	switch {
 	case err == nil:
+		c.advisories.connected(client.ObjectKeyFromObject(connection), conn)
 		s.SetCondition(v1beta1.ConditionReady, true, natsv1beta1.ReasonConnected, "The controller is connected.")
 	case errors.Is(err, connect.ErrConnecting): // moving to another server does not change the status
 		return resource.Skip(pollInterval, err.Error())
-	case resource.ReasonOf(err) == natsv1beta1.ReasonLeafnodePort && c.Spec.TLS.ServerName != "":
+	case resource.ReasonOf(err) == natsv1beta1.ReasonLeafnodePort && connection.Spec.TLS.ServerName != "":
 		return resource.Stalled(natsv1beta1.ReasonInvalidSpec,
 			"Only leafRemotes can use this connection, and they ignore spec.tls.serverName.").
 			With(wait.EditSpec("Remove it, and use a name of the hub's certificate in spec.servers"))

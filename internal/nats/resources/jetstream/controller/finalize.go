@@ -51,7 +51,8 @@ func (s *session) deleteIfOwned(ctx context.Context, cause string) error {
 		return nil
 	}
 
-	lost, err := decide(ctx, s.api, lifecycle.State{Resource: s.Resource, Current: info}, lifecycle.State.DeletionLoss)
+	s.parent = nil // the loss is computed from a new reading
+	lost, err := decide(ctx, s, lifecycle.State{Resource: s.Resource, Current: info}, lifecycle.State.DeletionLoss)
 	if err != nil {
 		return err
 	}

@@ -55,6 +55,9 @@ func observe(info *jsapi.Info) observation {
 		Origins:    observeOrigins(info),
 	}
 
+	if isStream := info.Config["retention"] != nil; isStream {
+		server.ReplicaCount = max(info.Config.Int("num_replicas"), 1)
+	}
 	if info.State.Bytes > 0 {
 		server.Bytes = apiresource.NewQuantity(info.State.Bytes, apiresource.BinarySI)
 	}

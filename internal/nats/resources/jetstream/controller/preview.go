@@ -3,9 +3,11 @@ package controller
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -22,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/lifecycle"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/refusal"
 )
 
 // A Commit describes the other manifests that are applied together with a resource.
@@ -57,9 +60,10 @@ func Preview(
 		return steps
 	}
 	if s.awaitsCommit(ctx, err) {
-		steps.Note(preview.Create, s.Title())
-		steps.Note(preview.Caution, s.markerWarning())
-		return steps
+		return s.previewInCommit(ctx)
+	}
+	if refused, isRefusal := errors.AsType[*refusal.Error](err); isRefusal {
+		return preview.Only(preview.Blocked, refused.Cause)
 	}
 
 	switch resource.ReasonOf(err) {
@@ -85,6 +89,19 @@ func (s *session) awaitsCommit(ctx context.Context, err error) bool {
 	return false
 }
 
+// previewInCommit describes an object whose servers, account or stream do not exist yet.
+func (s *session) previewInCommit(ctx context.Context) (steps preview.Steps) {
+	declared, _ := s.Declared() // an invalid spec is reported first
+	creation, err := s.describeCreation(ctx, declared)
+	if err != nil {
+		return preview.Only(preview.Unknown, err.Error())
+	}
+
+	steps.Note(preview.Create, creation)
+	steps.Note(preview.Caution, s.markerWarning())
+	return steps
+}
+
 func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) {
 	_, invalid := s.Declared()
 	connectErr := s.connect(ctx)
@@ -98,11 +115,24 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 	}
 
 	next, err := s.nextStep(ctx, state)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+
+	delay, err := s.awaitReplicas(ctx, state, next, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	steps.Note(preview.Wait, delay.Wait.Cause)
+	steps.Note(preview.Caution, delay.Warning)
+
+	switch {
 	case next.Action == lifecycle.Create:
-		steps.Note(preview.Create, s.Title())
+		creation, err := s.describeCreation(ctx, next.Desired)
+		if err != nil {
+			return nil, err
+		}
+		steps.Note(preview.Create, creation)
 	case next.Action == lifecycle.Recreate:
 		steps.Note(preview.Replace, s.Title()+" is recreated and loses its position")
 	case next.Action == lifecycle.Import:

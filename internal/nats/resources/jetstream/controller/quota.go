@@ -94,11 +94,13 @@ func (s *session) readAccount(ctx context.Context) {
 		return
 	}
 
-	maxAge := min(s.ResyncPeriod, watchInterval) / 2 // each resync gets a new reading
-	if tiers := s.accounts.get(ctx, s.conn, s.api.Transport, maxAge); tiers != nil {
+	if tiers := s.accounts.get(ctx, s.conn, s.api.Transport, s.accountMaxAge()); tiers != nil {
 		s.memo.tiers = tiers
 	}
 }
+
+// accountMaxAge is short enough for each resync to get a new reading.
+func (s *session) accountMaxAge() time.Duration { return min(s.ResyncPeriod, watchInterval) / 2 }
 
 // usages returns the quotas of the observed stream, and those of its account that can stop it.
 func (s *session) usages() []quota.Usage {

@@ -64,6 +64,9 @@ type reconciler struct {
 	accounts *accounts
 	lag      lagMetrics
 	quotas   *quota.Metrics
+	// advised enqueues the resources that advisories concern.
+	advisories *advisories
+	advised    *trigger
 
 	kind  managed.Kind
 	queue *fairqueue.Queue[reconcile.Request]
@@ -89,6 +92,10 @@ type memo struct {
 	leaderless time.Time
 	// tiers is the last known usage of the account.
 	tiers []quota.Tier
+	// drift describes the last drift that was corrected. It is reported until driftEnd, because the correction itself
+	// causes an advisory, and so another reconcile.
+	drift    string
+	driftEnd time.Time
 	// changed is the time of the last change on the server, and due the time of the next resync.
 	changed, due time.Time
 }
@@ -107,6 +114,8 @@ type session struct {
 	connection client.ObjectKey
 	conn       *nats.Conn
 	api        jsapi.Client
+	// parent is the result of readParent.
+	parent *jsapi.Info
 	// seen is the latest state of the server object, whichever resource owns it.
 	seen observation
 	// drift describes the drift that this reconcile corrected.
@@ -148,6 +157,7 @@ func (r *reconciler) start(loop *resource.Session, object client.Object) resourc
 
 func (r *reconciler) forget(key client.ObjectKey) {
 	r.memos.Delete(key)
+	r.advisories.forget(r.listenerOf(key))
 	r.lag.set(r.kind.Name, key, nil)
 	r.quotas.Set(quota.Resource{Kind: r.kind.Name, Namespace: key.Namespace, Name: key.Name}, nil)
 }
@@ -167,18 +177,36 @@ func (s *session) scheduleResync() {
 		s.memo.digest = ""
 	}
 
+	// Recreating a consumer as soon as it expires would write to the server and to the status without a pause.
+	if threshold := s.seen.inactiveThreshold; threshold > 0 && threshold < watchInterval {
+		s.advisories.forget(s.listenerOf(s.key))
+	}
+
+	if s.drift != "" {
+		s.memo.drift = s.drift
+		s.memo.driftEnd = now.Add(period)
+	}
+
 	s.memo.due = now.Truncate(period).Add(period)
 	s.memos.Store(s.key, s.memo)
 	switch {
 	case s.isTransferring():
 		s.RequeueAfter(movePollInterval)
-	case s.drift != "": // keeps DriftCorrected visible
-		s.RequeueAfter(period)
+	case s.recentDrift() != "":
+		s.RequeueAfter(s.memo.driftEnd.Sub(now))
 	case isCatchingUp(s.Status.Server) && now.Sub(s.memo.changed) < catchUpWindow:
 		s.RequeueAfter(pollInterval)
 	default:
 		s.RequeueAfter(s.memo.due.Sub(now))
 	}
+}
+
+// recentDrift describes the drift that this reconcile has corrected, or an earlier one within the last period.
+func (s *session) recentDrift() string {
+	if s.drift == "" && s.Clock.Now().Before(s.memo.driftEnd) {
+		return s.memo.drift
+	}
+	return s.drift
 }
 
 // needsWatching reports whether a resource is a stream whose state can change for the worse between two resyncs: its

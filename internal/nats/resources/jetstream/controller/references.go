@@ -135,7 +135,8 @@ func streamNotReady(stream *v1beta1.NatsStream) error {
 // because the stream's update may itself be waiting for the update of a consumer. A released stream counts too.
 func wasUsable(stream managed.Resource) bool {
 	reason := stream.Ready().Reason
-	waits := reason == v1beta1.ReasonConflict || reason == v1beta1.ReasonUnsupportedByServer
+	waits := reason == v1beta1.ReasonConflict || reason == v1beta1.ReasonUnsupportedByServer ||
+		reason == v1beta1.ReasonReplicaBehind
 	return stream.WasApplied() || reason == v1beta1.ReasonWouldDiscard || reason == v1beta1.ReasonReleased ||
 		waits && stream.Status.Ownership.UID == stream.UID()
 }

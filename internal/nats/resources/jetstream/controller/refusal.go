@@ -42,6 +42,17 @@ func (s *session) describeRequest(ctx context.Context, current, request config.C
 	}
 }
 
+// checkLoads refuses a configuration that the server would accept, and with which it would later fail to load the
+// stream or one of its consumers. The CRD cannot see the settings that only the server has. current may be nil.
+func (s *session) checkLoads(ctx context.Context, current, desired config.Config) error {
+	if pair := config.FatalPair(current, desired); pair != nil {
+		return resource.Stalled(v1beta1.ReasonRejected, "The %s would have both %s and %s. NATS cannot load such a stream "+
+			"again, or rebuild its replicas.", s.Title(), s.Spec.FieldNames(pair[:1]), s.Spec.FieldNames(pair[1:])).
+			With(wait.EditSpec("Remove spec." + s.Spec.FieldNames(pair[:1])))
+	}
+	return s.describeRequest(ctx, current, desired).CheckAckLimit(ctx)
+}
+
 // reserveSubjects checks the subjects that a step adds to a work queue's consumer. No other reconcile can do the same
 // for that stream until release is called, which the caller must do after an error too.
 func (s *session) reserveSubjects(
@@ -55,7 +66,7 @@ func (s *session) reserveSubjects(
 		return func() {}, nil
 	}
 
-	stream, err := s.api.Parent(ctx)
+	stream, err := s.readParent(ctx)
 	if err != nil || stream.Config.Text("retention") != "workqueue" {
 		return func() {}, err
 	}

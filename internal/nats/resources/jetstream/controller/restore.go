@@ -22,7 +22,7 @@ func (s *session) awaitRestore(ctx context.Context, current *jsapi.Info) error {
 		if current != nil {
 			return nil
 		}
-		stream, _ = s.api.Parent(ctx) // the next step reports a stream that is missing or does not answer
+		stream, _ = s.readParent(ctx) // the next step reports a stream that is missing or does not answer
 	}
 	if stream == nil || !stream.Config.IsBeingRestored() {
 		return nil

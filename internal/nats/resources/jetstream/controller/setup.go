@@ -81,6 +81,8 @@ type Controller struct {
 	accounts accounts
 	lag      lagMetrics
 	quotas   quota.Metrics
+
+	advisories advisories
 }
 
 // Setup adds the reconcilers to mgr. options.MaxConcurrentReconciles applies per kind and NatsConnection.
@@ -133,6 +135,8 @@ func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Optio
 		accounts:   &c.accounts,
 		lag:        c.lag,
 		quotas:     &c.quotas,
+		advisories: &c.advisories,
+		advised:    &trigger{},
 		kind:       k,
 	}
 	options.RateLimiter = manager.RateLimiter()
@@ -153,7 +157,8 @@ func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Optio
 	build := builder.ControllerManagedBy(mgr).Named(strings.ToLower(k.Name)).
 		For(k.NewObject(), builder.WithPredicates(edited)).
 		Watches(&natsv1beta1.NatsConnection{}, dependents).
-		Watches(&natsv1beta1.NatsReferenceGrant{}, dependents)
+		Watches(&natsv1beta1.NatsReferenceGrant{}, dependents).
+		WatchesRawSource(r.advised)
 	for _, parent := range managed.Kinds {
 		if k.Name == v1beta1.KindNatsConsumer && parent.Name != k.Name {
 			build.Watches(parent.Object, dependents, builder.WithPredicates(predicate.Funcs{UpdateFunc: streamChanged}))

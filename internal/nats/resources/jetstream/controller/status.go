@@ -147,9 +147,10 @@ func (s *session) reportSynced() {
 		s.reportMove(s.measured(moving))
 	}
 
+	drift := s.recentDrift()
 	switch {
-	case s.drift != "":
-		s.SetCondition(v1beta1.ConditionSynced, false, v1beta1.ReasonDriftCorrected, s.drift)
+	case drift != "":
+		s.SetCondition(v1beta1.ConditionSynced, false, v1beta1.ReasonDriftCorrected, drift)
 	case moving.Blocks():
 		s.SetCondition(v1beta1.ConditionSynced, false, v1beta1.ReasonMoving, moving.Cause+" See status.transfer.")
 	default:
@@ -314,7 +315,8 @@ func differsBeyondCounters(last, seen v1beta1.ServerStatus) bool {
 	firstCheckpoint := last.Checkpoint.Sequence == 0 && seen.Checkpoint.Sequence != 0
 	originsChanged := describeDisconnected(last.Origins) !=
 		describeDisconnected(seen.Origins)
-	return startedOver || firstCheckpoint || originsChanged || !slices.Equal(last.ImmutableFields, seen.ImmutableFields)
+	reconfigured := last.ReplicaCount != seen.ReplicaCount || !slices.Equal(last.ImmutableFields, seen.ImmutableFields)
+	return startedOver || firstCheckpoint || originsChanged || reconfigured
 }
 
 // hasNewIdentifier reports whether the creation time or the Raft group has changed. A restore changes at least one of

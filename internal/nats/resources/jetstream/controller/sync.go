@@ -35,7 +35,8 @@ func (s *session) sync(ctx context.Context) error {
 	}
 
 	s.readAccount(ctx)
-	if listed, unchanged := s.findUnchanged(ctx); unchanged {
+	noticed := s.watch(ctx)
+	if listed, unchanged := s.findUnchanged(ctx, noticed); unchanged {
 		s.seen = listed
 	} else {
 		info, err := s.converge(ctx)
@@ -142,9 +143,12 @@ func holdTerminal(r managed.Resource, now time.Time) error {
 }
 
 // findUnchanged returns the object from the shared list, if a resync is due and the list shows the configuration of the
-// last sync.
-func (s *session) findUnchanged(ctx context.Context) (observation, bool) {
+// last sync. noticed is the time of the last advisory about the object.
+func (s *session) findUnchanged(ctx context.Context, noticed time.Time) (observation, bool) {
 	if s.memo.digest == "" || s.Clock.Now().Before(s.memo.due) || !s.Has(v1beta1.ConditionSynced) {
+		return observation{}, false
+	}
+	if noticed.After(s.memo.due) { // the list may be older
 		return observation{}, false
 	}
 
@@ -181,9 +185,17 @@ func (s *session) read(ctx context.Context) (state lifecycle.State, err error) {
 	return state, err
 }
 
+// readParent returns a consumer's stream. The checks before a step share one request.
+func (s *session) readParent(ctx context.Context) (_ *jsapi.Info, err error) {
+	if s.parent == nil {
+		s.parent, err = s.api.Parent(ctx)
+	}
+	return s.parent, err
+}
+
 // decide calls a decision of package lifecycle, and reads related streams only if the decision needs them.
 func decide[T any](
-	ctx context.Context, api jsapi.Client, state lifecycle.State, decision func(lifecycle.State) (T, error),
+	ctx context.Context, s *session, state lifecycle.State, decision func(lifecycle.State) (T, error),
 ) (T, error) {
 	result, err := decision(state)
 	if !errors.Is(err, lifecycle.ErrNeedsStream) {
@@ -191,7 +203,7 @@ func decide[T any](
 	}
 
 	if state.IsConsumer() {
-		state.Parent, err = api.Parent(ctx)
+		state.Parent, err = s.readParent(ctx)
 		if err != nil {
 			return result, err
 		}
@@ -200,7 +212,7 @@ func decide[T any](
 
 	state.Origins = map[string]*jsapi.Info{}
 	for _, name := range discard.Origins(state.Current.Config) {
-		info, err := api.Get(ctx, name)
+		info, err := s.api.Get(ctx, name)
 		if err != nil {
 			break // the remaining origins count as unknown
 		}
@@ -211,7 +223,7 @@ func decide[T any](
 
 // nextStep returns the next step of the lifecycle, or a problem if it is blocked or the server is too old for it.
 func (s *session) nextStep(ctx context.Context, state lifecycle.State) (lifecycle.Step, error) {
-	next, err := decide(ctx, s.api, state, lifecycle.State.Next)
+	next, err := decide(ctx, s, state, lifecycle.State.Next)
 	if err == nil && state.Current != nil && next.Desired != nil && !s.IsConsumer() {
 		err = s.checkReplicas(ctx, state.Current, next.Desired)
 	}
@@ -221,6 +233,9 @@ func (s *session) nextStep(ctx context.Context, state lifecycle.State) (lifecycl
 	var current config.Config
 	if state.Current != nil {
 		current = state.Current.Config
+	}
+	if err := s.checkLoads(ctx, current, next.Desired); err != nil {
+		return next, err
 	}
 	server := config.Server{Level: s.api.Transport.Level, Version: s.conn.ConnectedServerVersion()}
 	return next, server.Check(ctx, s.Spec, current, next.Desired)
@@ -243,21 +258,36 @@ func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
 			return nil, err
 		}
 	}
-	if err == nil && next.Repair == nil {
-		release, err := s.reserveSubjects(ctx, state.Current, next)
-		defer release()
-		if err != nil {
-			return nil, err
-		}
+	if next.Repair != nil {
+		s.repair(ctx, next)
+	}
+	if err != nil {
+		return nil, err
 	}
 
-	switch {
-	case next.Repair != nil:
-		s.repair(ctx, next)
-	case err != nil:
+	delay, err := s.awaitReplicas(ctx, state, next, s.Clock.Now())
+	if err != nil {
 		return nil, err
+	}
+	if delay.Wait.Blocks() {
+		return nil, resource.Blocked(delay.Wait).After(movePollInterval)
+	}
+
+	info, err := s.perform(ctx, state.Current, next)
+	if err == nil && delay.Warning != "" {
+		s.Events.Warning(s.Object, nil, "ReplicaMissedChange", "Update", delay.Warning)
+	}
+	return info, err
+}
+
+// perform takes a step that the lifecycle permits. current is nil if the object does not exist.
+func (s *session) perform(ctx context.Context, current *jsapi.Info, next lifecycle.Step) (*jsapi.Info, error) {
+	release, err := s.reserveSubjects(ctx, current, next)
+	defer release()
+	switch {
+	case err != nil:
 	case next.Action == lifecycle.Import:
-		err = s.fillSpec(ctx, state.Current.Config)
+		err = s.fillSpec(ctx, current.Config)
 	case next.Action == lifecycle.Recreate:
 		err = s.api.ValidateConsumer(ctx, next.Desired)
 		err = s.explainRefusal(ctx, nil, next.Desired, err)
@@ -273,13 +303,13 @@ func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
 	if next.Action == lifecycle.Create || next.Action == lifecycle.Recreate {
 		return s.create(ctx, next)
 	}
-	return s.update(ctx, state.Current, next)
+	return s.update(ctx, current, next)
 }
 
 func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info, error) {
-	info, err := s.api.Create(ctx, s.Spec.ServerName(), next.Desired)
+	info, err := s.sendCreation(ctx, next.Desired)
 	if err != nil {
-		return nil, s.explainRefusal(ctx, nil, next.Desired, err)
+		return nil, err
 	}
 
 	s.recordChange(info, next.Declared)

@@ -139,6 +139,12 @@ func filters(consumer config.Config) []string {
 	return []string{">"}
 }
 
+// AddsInterest reports whether a consumer is to select a subject that it does not select now. current is nil for a new
+// consumer.
+func AddsInterest(current, desired config.Config) bool {
+	return current == nil || !Covers(filters(current), filters(desired))
+}
+
 // Covers reports whether each of the subjects is a subset of one of the patterns.
 func Covers(patterns, subjects []string) bool {
 	return lists.All(subjects, func(subject string) bool {

@@ -135,11 +135,9 @@ func becomesInterest(current, desired config.Config) bool {
 }
 
 // endangersConsumers reports whether existing consumers inherit a limit that can end them, at their next update or
-// restart. With an inherited maxAckPending, a push consumer without acknowledgements is invalid and does not load.
+// restart.
 func endangersConsumers(current, desired config.Config) bool {
-	before, after := consumerLimits(current), consumerLimits(desired)
-	addsAckLimit := before.Int("max_ack_pending") <= 0 && after.Int("max_ack_pending") > 0
-	return lowers("inactive_threshold")(before, after) || addsAckLimit
+	return lowers("inactive_threshold")(consumerLimits(current), consumerLimits(desired))
 }
 
 // enablesTTL reports whether stored TTL headers take effect. Only replicated messages can have one already.

@@ -108,12 +108,6 @@ func TestStreamUpdate(t *testing.T) {
 			current: "",
 			change:  "consumer_limits: {max_ack_pending: 1}",
 			prepare: consumed,
-			want:    "consumer_limits up to 2 consumers",
-		},
-		{
-			current: "consumer_limits: {max_ack_pending: 9}",
-			change:  "consumer_limits: {max_ack_pending: 1}",
-			prepare: consumed,
 			want:    "",
 		},
 		{current: "", change: expiry, prepare: consumed, want: "consumer_limits up to 2 consumers"},

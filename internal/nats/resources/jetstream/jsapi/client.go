@@ -181,6 +181,8 @@ type Peer struct {
 	Current bool   `json:"current"`
 	Offline bool   `json:"offline"`
 	Lag     uint64 `json:"lag"`
+	// Active is the time since the reporting server last heard from the peer, or zero if it never has.
+	Active time.Duration `json:"active"`
 }
 
 // reply is the union of the replies that Client reads.

@@ -84,6 +84,27 @@ func IsConflict(err error) bool {
 // IsSubjectOverlap reports whether another stream has one of the requested subjects.
 func IsSubjectOverlap(err error) bool { return hasCode(err, codeSubjectOverlap) }
 
+// IsTooFewMembers reports whether a stream was refused only because the NATS cluster has fewer members than the stream
+// has replicas. If members are offline, full or otherwise unsuitable, the server adds that reason to its reply.
+func IsTooFewMembers(err error) bool {
+	return hasCode(err, codeNotClustered) || placementReasons(err) == noPeers
+}
+
+// IsTooFewTagged reports whether a stream was refused only because too few servers match its placement tags.
+func IsTooFewTagged(err error) bool { return onlyTags.MatchString(placementReasons(err)) }
+
+const noPeers = "no suitable peers for placement"
+
+// onlyTags relies on the server listing the tags after all other reasons.
+var onlyTags = regexp.MustCompile(`^` + noPeers + `, tags (not matched|excluded) `)
+
+func placementReasons(err error) string {
+	if reply, ok := errors.AsType[*Error](err); ok && reply.Code == codeNoPeers {
+		return reply.Description
+	}
+	return ""
+}
+
 // IsRejected reports whether the configuration itself is invalid. Conflicts, placement failures, exhausted quotas and
 // races with other clients are not rejections, because the same request can succeed later.
 func IsRejected(err error) bool {

@@ -54,6 +54,8 @@ type Request struct {
 	Config config.Config
 	// Current is the configuration on the server, or nil.
 	Current config.Config
+	// HasDefaultReplicas is true if the stream asks for several replicas although its spec does not.
+	HasDefaultReplicas bool
 	// Resource identifies the resource.
 	Resource owner.Identity
 	// SharesAccount is true if the connection is in another namespace. The resource's author then lacks its credentials,
@@ -84,6 +86,9 @@ var explainers = map[int]explainer{
 	10134: Request.consumerReplicas,
 }
 
+// dependOnReplicas are the codes of the refusals that fewer replicas can avoid: storage, placement and tiers.
+var dependOnReplicas = []int{10002, 10005, 10027, 10028, 10047, 10120, 10122}
+
 // Explain returns an *Error if it can explain err, and otherwise err, which may be nil.
 func (r Request) Explain(ctx context.Context, err error) error {
 	reply, isReply := errors.AsType[*jsapi.Error](err)
@@ -98,12 +103,27 @@ func (r Request) Explain(ctx context.Context, err error) error {
 		cause, advice := explain(r, ctx, reply)
 		explained = Error{Cause: cause, Remedies: []wait.Remedy{wait.Do(advice)}}
 	}
+	if r.HasDefaultReplicas && slices.Contains(dependOnReplicas, reply.Code) {
+		explained = r.withDefaultReplicas(explained)
+	}
 	if explained.Cause == "" {
 		return err
 	}
 
 	explained.Reply = reply
 	return &explained
+}
+
+// withDefaultReplicas adds the number of replicas, which the user cannot see in the spec, to an explanation.
+func (r Request) withDefaultReplicas(explained Error) Error {
+	if explained.Cause != "" {
+		explained.Cause += ". "
+	}
+	explained.Cause += fmt.Sprintf("The stream asks for %d replicas, because spec.replicas is not set",
+		replicasOf(r.Config))
+	explained.Remedies = append(explained.Remedies,
+		wait.EditSpec("If the data need not survive the loss of a server, set spec.replicas to 1"))
+	return explained
 }
 
 // ownerOf returns the resource in an object's marker, and whether that is of this namespace and installation.
@@ -263,6 +283,39 @@ func (r Request) checkAnswered(silent []string) error {
 	remove := wait.Do("If they are healthy, its creation has failed. Delete it, which works although it times out",
 		"nats", "consumer", "rm", "--", r.API.Stream, name).Discarding(loss.Whole("consumer", name))
 	return &Error{Cause: fmt.Sprintf(cause, "consumer "+name), Remedies: []wait.Remedy{restore, remove}}
+}
+
+// CheckAckLimit returns an *Error if an update gives a stream a limit under which one of its consumers would not load.
+func (r Request) CheckAckLimit(ctx context.Context) error {
+	if r.Current == nil || !config.AddsAckLimit(r.Current, r.Config) {
+		return nil
+	}
+
+	var broken []string
+	consumers := jsapi.Client{Transport: r.API.Transport, Stream: r.Name}
+	missing, err := consumers.ListAndFindMissing(ctx, func(_ string, consumer *jsapi.Info) {
+		if config.BreaksUnderAckLimit(consumer.Config) {
+			broken = append(broken, r.describe("consumer", consumer))
+		}
+	})
+
+	switch {
+	case err != nil:
+		return err
+	case len(broken) > 0:
+		slices.Sort(broken)
+		return &Error{
+			Cause: "With consumerLimits.maxAckPending, NATS cannot load a push consumer with ackPolicy None after a " +
+				"restart. That applies to " + msgfmt.Names(lists.Unique(broken)),
+			Remedies: []wait.Remedy{wait.Do("Remove that limit, or replace the consumer with one that acknowledges")},
+		}
+	case len(missing) > 0:
+		return &Error{
+			Cause:    "A consumer does not answer, so it is unknown whether it works with consumerLimits.maxAckPending",
+			Remedies: []wait.Remedy{wait.Do("Check the servers, or remove that limit")},
+		}
+	}
+	return nil
 }
 
 func sharesSubjects(a, b config.Config) bool {
