@@ -110,6 +110,7 @@ var natsSteps = map[string]coverage{
 	"guardDeletion":         {by: "r.Deletion"},
 	"startScaledServers":    {by: "r.Started"},
 	"syncAccounts":          {by: "r.Accounts"},
+	"revokeLogins":          {by: "r.Accounts"},
 	"repairReplicas":        {by: "previewRepair"},
 	"ensureCertificates":    {by: "r.Waiting"},
 	"syncWorkloads":         {by: "r.Workload"},

@@ -44,7 +44,9 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 	}
 	out := r.runUntilStop(ctx, steps...)
 
-	// These run however those steps ended, because certificates also expire and Nodes vanish while a cluster is blocked.
+	// These run however those steps ended, because access is removed, certificates expire and Nodes vanish while a
+	// cluster is blocked.
+	r.revokeLogins(ctx)
 	r.renewCertificates(ctx, out)
 	r.restartForCredentials(ctx, out)
 	r.reportLostServers(ctx)

@@ -56,6 +56,7 @@ type reconciliation struct {
 	isolation      isolation.Result      // followIsolation
 	budget         evictions.Budget      // syncBudget
 	accounts       accounts.Result       // syncAccounts
+	syncedAccounts bool                  // syncAccounts
 	connections    links.Observation     // observeLinks
 	supercluster   workload.Supercluster // resolveLinks
 	generatesUsers bool                  // checkSpec
@@ -184,8 +185,17 @@ func (r *reconciliation) recordEncryptionKeys(ctx context.Context) outcome.Outco
 func (r *reconciliation) syncAccounts(ctx context.Context) outcome.Outcome {
 	result, out := accounts.Run(ctx, r.env, r.snap)
 	r.accounts = result
+	r.syncedAccounts = true
 	r.report.Accounts = result
 	return out
+}
+
+// revokeLogins stands in for syncAccounts if the steps have stopped before it.
+func (r *reconciliation) revokeLogins(ctx context.Context) {
+	if !r.syncedAccounts {
+		r.accounts = accounts.Revoke(ctx, r.env, r.snap)
+		r.report.Accounts = r.accounts
+	}
 }
 
 // verifyFiles advances the scans of the servers' files, and adds their findings to the damage.
@@ -224,6 +234,7 @@ func (r *reconciliation) prepareRenderInput(context.Context) outcome.Outcome {
 		Grown:               storage.Grown(r.cluster, r.snap.Known()),
 		Regrowing:           storage.Regrowing(r.snap),
 		AccountsRevision:    r.accounts.Revision,
+		RetainedAccounts:    r.accounts.Retained,
 		Zones:               r.zones.Of,
 		AwaitsTags:          !r.env.DryRun && zones.AwaitsTags(r.snap), // a preview shows the restart
 		Callout:             r.accounts.Callout,

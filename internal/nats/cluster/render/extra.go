@@ -111,7 +111,7 @@ func (p *plan) planSections(in Input) error {
 	if err := checkExtraTLS(spec, inline, secret); err != nil {
 		return err
 	}
-	if err := p.planAccounts(in.AccountsRevision, secret); err != nil {
+	if err := p.planAccounts(in, secret); err != nil {
 		return err
 	}
 	if spec.ExtraConfig.SecretKeyRef.Name != "" || len(secret) > 0 || p.keys != (Keys{}) {

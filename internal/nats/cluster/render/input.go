@@ -78,6 +78,8 @@ type Input struct {
 	SystemUsers SystemUsers
 	// AccountsRevision identifies the content of the Secret AccountsSecretName.
 	AccountsRevision string
+	// RetainedAccounts have JetStream in that Secret, although spec.staticAuth does not give it to them.
+	RetainedAccounts map[string]v1beta1.AccountJetStream
 	// Callout is the value of AnnotationAuthCallout.
 	Callout string
 }

@@ -2,6 +2,7 @@ package render
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -93,6 +94,29 @@ func rawJetStreamAccounts(value any) map[string]v1beta1.AccountJetStream {
 	return found
 }
 
+// UnmanagedJetStreamAccounts is like JetStreamAccounts for a spec without staticAuth. It returns nil if JWTs or a
+// Secret may define the accounts.
+func UnmanagedJetStreamAccounts(spec v1beta1.NatsClusterSpec) map[string]v1beta1.AccountJetStream {
+	if spec.Auth != nil || spec.ExtraConfig.SecretKeyRef.Name != "" {
+		return nil
+	}
+
+	var inline object
+	if raw := spec.ExtraConfig.Inline; raw != nil {
+		_ = json.Unmarshal(raw.Raw, &inline) // the schema admits only objects
+	}
+	return accountsIn([]any{inline})
+}
+
+// accountsIn returns the JetStream accounts of the first extra configuration that defines accounts.
+func accountsIn(extra []any) map[string]v1beta1.AccountJetStream {
+	var accounts any
+	if found := lookUp(extra, "accounts"); len(found) > 0 {
+		accounts = found[0]
+	}
+	return rawJetStreamAccounts(accounts)
+}
+
 // StaticUsers returns the users of all accounts.
 func StaticUsers(auth *v1beta1.StaticAuth) []v1beta1.StaticUser {
 	users := slices.Clone(auth.Users)
@@ -103,16 +127,12 @@ func StaticUsers(auth *v1beta1.StaticAuth) []v1beta1.StaticUser {
 }
 
 // planAccounts rejects extra configuration that competes with spec.staticAuth, and records what a reload cannot apply.
-func (p *plan) planAccounts(revision string, secret object) error {
+func (p *plan) planAccounts(in Input, secret object) error {
 	spec := p.cluster.Spec
 	extra := []any{p.sections, secret}
 	if spec.StaticAuth == nil {
 		if spec.Auth == nil {
-			var accounts any
-			if found := lookUp(extra, "accounts"); len(found) > 0 {
-				accounts = found[0]
-			}
-			p.jetStreamAccounts = rawJetStreamAccounts(accounts)
+			p.jetStreamAccounts = accountsIn(extra)
 		}
 		return nil
 	}
@@ -130,6 +150,11 @@ func (p *plan) planAccounts(revision string, secret object) error {
 	}
 
 	p.jetStreamAccounts = JetStreamAccounts(spec)
+	for name, limits := range in.RetainedAccounts {
+		delete(p.jetStreamAccounts, GlobalAccount)
+		p.jetStreamAccounts[name] = limits
+	}
+
 	// A reload neither takes JetStream from the global account nor adds an anonymous user.
 	_, global := p.jetStreamAccounts[GlobalAccount]
 	atStartup := []any{global}
@@ -140,7 +165,7 @@ func (p *plan) planAccounts(revision string, secret object) error {
 	}
 
 	if p.noSystemUser != "" {
-		atStartup = append(atStartup, revision)
+		atStartup = append(atStartup, in.AccountsRevision)
 	}
 
 	p.accounts = digest.Of(atStartup)[:digestLength]

@@ -71,7 +71,9 @@ func previewBlocker(w wait.Wait) preview.Steps {
 
 // previewCredentials describes the changes that apply even to a blocked or suspended cluster.
 func previewCredentials(r Report) (steps preview.Steps) {
-	steps.Add(preview.Reload, "changed logins apply, and removed users are disconnected, even so", r.Accounts.Pending...)
+	steps.Add(preview.Reload, "changed logins apply, removed users are disconnected, and removed permissions and "+
+		"imports end, even so", r.Accounts.Pending...)
+	steps = append(steps, previewRetention(r.Accounts.Retention)...)
 	steps.Add(preview.Restart, "a changed login or certificate applies even so, and cannot be reloaded",
 		r.Credentials.Pending...)
 	for _, w := range r.Credentials.Waits {
@@ -79,6 +81,16 @@ func previewCredentials(r Report) (steps preview.Steps) {
 			steps.Note(preview.Blocked, wait.Describe(w))
 		}
 	}
+	return steps
+}
+
+// previewRetention describes the accounts that stay for their streams while the rest of the edit applies.
+func previewRetention(w wait.Wait) (steps preview.Steps) {
+	action := preview.Wait
+	if w.Gate.NeedsUser() {
+		action = preview.Blocked
+	}
+	steps.Note(action, wait.Describe(w))
 	return steps
 }
 
@@ -96,6 +108,7 @@ func previewVolumes(volumes storage.Expansion) (steps preview.Steps) {
 func previewRollout(r Report) (steps preview.Steps) {
 	steps.Add(preview.Reload, "no restart is needed"+newRefusals(r), r.Reload.Pending()...)
 	steps.Add(preview.Reload, "the users or accounts change", r.Accounts.Pending...)
+	steps = append(steps, previewRetention(r.Accounts.Retention)...)
 	steps.Note(preview.Unknown, wait.Describe(r.Accounts.Problem))
 	steps.Note(preview.Wait, r.Accounts.LockedOut.Cause)
 	if len(r.Restarts) == 0 {

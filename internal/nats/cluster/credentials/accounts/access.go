@@ -167,12 +167,18 @@ func declareVariables(metadata object) []byte {
 	return appendSettings(nil, defaults)
 }
 
-// mapsUsers reports whether a server's nats.conf maps certificates.
-func mapsUsers(servers observe.Servers) bool {
-	return slices.ContainsFunc(servers, func(s observe.Server) bool {
-		return s.ConfigMap != nil && len(render.MappedTypesIn(s.ConfigMap)) > 0
-	})
+// mappedTypes returns the types of connection that log in by certificate, for each server's nats.conf.
+func mappedTypes(servers observe.Servers) (mapped [][]v1beta1.ConnectionType) {
+	for _, server := range servers {
+		if server.ConfigMap != nil {
+			mapped = append(mapped, render.MappedTypesIn(server.ConfigMap))
+		}
+	}
+	return mapped
 }
+
+// mapsUsers reports whether a server's nats.conf maps certificates.
+func mapsUsers(servers observe.Servers) bool { return len(slices.Concat(mappedTypes(servers)...)) > 0 }
 
 // checkCertificateUsers reports users that no server accepts. They block nothing, since they can outlast mapUsers.
 func (f file) checkCertificateUsers(servers observe.Servers) wait.Wait {

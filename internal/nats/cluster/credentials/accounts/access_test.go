@@ -89,28 +89,8 @@ func TestCheckAccess(t *testing.T) {
 		f := file{spec: specOf(t, c.after), logins: logins{byUser: map[string]string{"u": "password"}}}
 		f.spec.TLS = &v1beta1.ListenerTLS{ClientAuth: v1beta1.ClientAuth{MapUsers: &c.willMap}}
 		f.spec.Leafnodes = &v1beta1.AdvertisedListener{} // it accepts passwords, but no applications
-		for range 2 {                                    // what applies while the edit is blocked must not unblock it
-			record, _ := json.Marshal(applied)
-			expect(t, name, checkAccess(snap, f, record, c.before != "").Cause, c.want)
-			useSecretsOf(f.spec.StaticAuth, applied)
-		}
-	}
-}
-
-func TestBlockedEditStillRemovesUsers(t *testing.T) {
-	inA := func(users string) string { return `accounts: [{name: A, users: [` + users + `]}]` }
-	for wanted, want := range map[string]string{
-		inA(byPassword + "," + byCertificate):           `"s" "CN=c"`,
-		inA(byPassword):                                 `"s" ""`,
-		inA(byCertificate):                              `"" "CN=c"`,
-		inA(`{name: c, certificate: CN=d}`):             `"" "CN=d"`,
-		inA(byPassword + `, {name: c, certificate: u}`): `"s" ""`,
-		`accounts: [{name: B}]`:                         `"s" "CN=c"`,
-	} {
-		applied := specOf(t, inA(byPassword+","+byCertificate)).StaticAuth
-		useSecretsOf(specOf(t, wanted).StaticAuth, applied)
-		users := applied.Accounts[0].Users
-		expect(t, wanted, fmt.Sprintf("%q %q", users[0].PasswordSecretRef.Name, users[1].Certificate), want)
+		record, _ := json.Marshal(applied)
+		expect(t, name, checkAccess(snap, f, record, c.before != "").Cause, c.want)
 	}
 }
 

@@ -5,9 +5,12 @@
 // paused or the rest of the spec is blocked. Its own revision is random, because servers publish it on their monitoring
 // port and a hash would allow guessing the passwords.
 //
-// An edit that would leave streams without their account is blocked. A stream that is created between that check and
-// the reload keeps its files, and is served again once the account is restored. While an edit is blocked, the file
-// keeps its accounts, but follows the Secrets and the removal of their users.
+// An account that has streams keeps JetStream, even if the spec no longer lists it. The rest of such an edit applies. A
+// stream that is created between that check and the reload keeps its files, and is served again once the account is
+// restored.
+//
+// While an edit is blocked, the file keeps its accounts, but follows the Secrets, and loses all access that the edit
+// removes. A server that awaits a restart gets a variant of the file that it can reload.
 //
 // # Safety
 //
@@ -28,6 +31,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -52,8 +56,10 @@ const (
 	keyJetStream = "jetstream.json"
 	// keyLeaves holds a value of type leaves.
 	keyLeaves = "leaves.json"
-	// keyApplied holds the spec.staticAuth that the file was written from.
+	// keyApplied holds the last spec.staticAuth that was not blocked, with the retained accounts.
 	keyApplied = "applied.json"
+	// keyAnonymous holds file.firstAnonymous.
+	keyAnonymous = "anonymous.json"
 )
 
 var (
@@ -73,6 +79,10 @@ type Result struct {
 	Pending []string
 	// Problem explains why a part of spec.staticAuth has no effect. It does not block other changes.
 	Problem wait.Wait
+	// Retained has the limits of the accounts that keep JetStream against the spec, and Retention the reason. That
+	// blocks no other change either.
+	Retained  map[string]v1beta1.AccountJetStream
+	Retention wait.Wait
 	// LockedOut names the logins that need a restart of the servers.
 	LockedOut wait.Wait
 	// Conflict is the error for Secrets that belong to something else. Nothing was written then.
@@ -83,20 +93,20 @@ type Result struct {
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
 	cluster := snap.Cluster
 	if blocker := checkSystemAccount(env.Applier, snap); blocker.Blocks() {
-		return Result{}, step.Block(blocker)
+		return Revoke(ctx, env, snap), step.Block(blocker)
 	}
 	if cluster.Spec.StaticAuth == nil {
-		return Result{}, outcome.Continue()
+		return Revoke(ctx, env, snap), outcome.Continue()
 	}
 	if _, known := snap.Servers.Get(); !known {
 		return Result{}, outcome.Retry(step.WhenBusy, snap.Servers.Why())
 	}
 	if err := validate(cluster.Spec); err != nil {
-		return keepApplied(ctx, env, snap), step.Block(step.Invalid("spec.staticAuth: " + err.Error()))
+		return Revoke(ctx, env, snap), step.Block(step.Invalid("spec.staticAuth: " + err.Error()))
 	}
 
 	if unfit := checkRunningCallouts(cluster.Spec, snap.Known()); unfit.Blocks() {
-		return keepApplied(ctx, env, snap), step.Block(unfit)
+		return Revoke(ctx, env, snap), step.Block(unfit)
 	}
 
 	live, errLive := readSecret(ctx, env, cluster)
@@ -133,21 +143,33 @@ func readFile(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (
 	return f, errors.Join(errUsers, errLogins)
 }
 
-// keepApplied updates only the credentials in the file, so that a blocked edit cannot delay a revocation. It logs an
-// error, because the status has the reason for the block.
-func keepApplied(ctx context.Context, env step.Env, snap observe.Snapshot) Result {
+// Revoke stands in for Run while an edit is blocked. It only follows the Secrets, and ends the access that the edit
+// removes. It logs an error, because the status has the reason for the block.
+func Revoke(ctx context.Context, env step.Env, snap observe.Snapshot) Result {
 	var result Result
 	if !slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts) {
 		return result
 	}
-	if err := result.writeCredentials(ctx, env, snap); err != nil {
-		log.FromContext(ctx).Error(err, "Cannot update the credentials of the present users")
+
+	// Without spec.staticAuth, restarted servers admit everyone, so the logins stay until then unless streams block that.
+	spec := snap.Cluster.Spec
+	if spec.StaticAuth == nil {
+		if !CheckStranded(snap, render.UnmanagedJetStreamAccounts(spec)).Blocks() {
+			return result
+		}
+		spec.StaticAuth = &v1beta1.StaticAuth{}
+	}
+
+	if err := result.writeRestricted(ctx, env, snap, spec); err != nil {
+		log.FromContext(ctx).Error(err, "Cannot update the access of the present users")
 	}
 	return result
 }
 
-// writeCredentials writes the spec.staticAuth that was last applied, with the logins that the spec has now.
-func (r *Result) writeCredentials(ctx context.Context, env step.Env, snap observe.Snapshot) error {
+// writeRestricted writes the spec.staticAuth that was last applied, without the access that the blocked spec lacks.
+func (r *Result) writeRestricted(
+	ctx context.Context, env step.Env, snap observe.Snapshot, blocked v1beta1.NatsClusterSpec,
+) error {
 	live, err := readSecret(ctx, env, snap.Cluster)
 	if err != nil {
 		return err
@@ -156,21 +178,19 @@ func (r *Result) writeCredentials(ctx context.Context, env step.Env, snap observ
 		return nil
 	}
 
-	cluster := snap.Cluster.DeepCopy()
-	cluster.Spec.StaticAuth = &v1beta1.StaticAuth{}
-	if err := json.Unmarshal(live.Data[keyApplied], cluster.Spec.StaticAuth); err != nil {
+	applied := &v1beta1.StaticAuth{}
+	if err := json.Unmarshal(live.Data[keyApplied], applied); err != nil {
 		return fmt.Errorf("reading key %s of Secret %s: %w", keyApplied, live.Name, err)
 	}
 
-	useSecretsOf(snap.Cluster.Spec.StaticAuth, cluster.Spec.StaticAuth)
+	cluster := snap.Cluster.DeepCopy()
+	cluster.Spec.StaticAuth = restriction{spec: blocked, mapped: mappedTypes(snap.Known())}.apply(applied)
 	f, err := readFile(ctx, env, cluster)
 	if err != nil {
 		return err
 	}
-	if f.hasToken() && f.logins.token == "" {
-		return nil // leaving the token out would admit everyone
-	}
 
+	f.applied = applied
 	r.Revision = string(live.Data[keyRevision])
 	return r.write(ctx, env, snap, f, live)
 }
@@ -183,26 +203,32 @@ func update(
 	result := Result{Revision: string(live.Data[keyRevision]), Problem: f.checkCertificateUsers(snap.Known())}
 	if missing := msgfmt.Reasons(f.logins.problems); missing != "" {
 		result.Problem = step.GateSecrets.Closed(missing).With(wait.Do("Correct the Secret or spec.staticAuth"))
-		// Leaving a user out revokes it. That must not happen to the clients of a cluster that is being migrated, and
-		// leaving the token out would admit everyone.
+		// Leaving a user out revokes it. That must not happen to the clients of a cluster that is being migrated. And no
+		// client could use a new server without the token.
 		if !inUse || f.hasToken() {
-			return keepApplied(ctx, env, snap), step.Block(result.Problem)
+			return Revoke(ctx, env, snap), step.Block(result.Problem)
 		}
 		result.Problem.Cause += ". The servers refuse such a user"
 	}
 
+	if inUse {
+		result.Retained, result.Retention = retain(snap, live.Data[keyJetStream])
+	}
+	f.spec.StaticAuth = withRetained(f.spec.StaticAuth, result.Retained)
+
 	// Streams can violate the limits without any edit. That blocks the later steps, but must not delay a revocation.
-	blocker := checkEdit(snap, live.Data[keyJetStream], inUse)
+	blocker := checkEdit(snap, f.spec, live.Data[keyJetStream], inUse)
 	isEdit := !inUse || !bytes.Equal(live.Data[keyJetStream], f.jetStream())
 	if blocker.Blocks() && isEdit {
-		return keepApplied(ctx, env, snap), step.Block(blocker)
+		return Revoke(ctx, env, snap), step.Block(blocker)
 	}
 	if lockout := checkAccess(snap, f, live.Data[keyApplied], inUse); lockout.Blocks() {
-		return keepApplied(ctx, env, snap), step.Block(lockout)
+		return Revoke(ctx, env, snap), step.Block(lockout)
 	}
 
 	f.variables = len(render.MappedTypes(f.spec)) > 0
-	f.spec.StaticAuth = deferLimits(snap, live.Data[keyJetStream])
+	f.spec.StaticAuth = deferLimits(snap, f.spec, live.Data[keyJetStream])
+	f.applied = f.spec.StaticAuth
 	if err := result.write(ctx, env, snap, f, live); err != nil {
 		return result, step.Fail(snap.Cluster, err)
 	}
@@ -217,6 +243,9 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 	f.variables = f.variables || hasCertificateUser(f.spec) || mapsUsers(snap.Known())
 	f.mapsGlobal = len(f.spec.StaticAuth.Mappings) > 0 ||
 		bytes.HasPrefix(live.Data[render.AccountsKey], []byte(`"mappings"`))
+	if slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts) {
+		f.firstAnonymous = firstAnonymous(live.Data)
+	}
 
 	var recorded leaves
 	_ = json.Unmarshal(live.Data[keyLeaves], &recorded) // empty if the Secret is new
@@ -228,13 +257,15 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 		r.Revision = rand.Text()
 	}
 
-	record, _ := json.Marshal(next)               // only strings
-	applied, _ := json.Marshal(f.spec.StaticAuth) // it was decoded from JSON
+	record, _ := json.Marshal(next)       // only strings
+	applied, _ := json.Marshal(f.applied) // it was decoded from JSON
+	anonymous, _ := json.Marshal(ptr.Deref(f.firstAnonymous, anonymousUser(f.spec.StaticAuth)))
 	secret := render.Secret(snap.Cluster, render.AccountsSecretName(snap.Cluster.Name), map[string][]byte{
 		keyRevision:  []byte(r.Revision),
 		keyJetStream: f.jetStream(),
 		keyLeaves:    record,
 		keyApplied:   applied,
+		keyAnonymous: anonymous,
 	})
 	maps.Copy(secret.Data, f.variants(r.Revision, snap.Known()))
 	r.Callout = f.wantedCallout()
@@ -255,7 +286,7 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 	return nil
 }
 
-// needsReload reports whether a file changes. The variant for a new callout does not count, since no server has it.
+// needsReload reports whether a file changes. A new variant does not count, since no server has it.
 func needsReload(live, files map[string][]byte) bool {
 	for key, text := range files {
 		if (live[key] != nil || key == render.AccountsKey) && !bytes.Equal(live[key], text) {
@@ -335,7 +366,7 @@ func (r *Result) Waits(snap observe.Snapshot) []wait.Wait {
 	if r.LockedOut.Blocks() {
 		pending = r.LockedOut
 	}
-	return wait.Closed(pending, r.Problem)
+	return wait.Closed(pending, r.Problem, r.Retention)
 }
 
 // restartRemedy returns the remedy that applies the file without a reload.

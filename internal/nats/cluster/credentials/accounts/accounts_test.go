@@ -143,7 +143,7 @@ func TestCheckEdit(t *testing.T) {
 			c.change(&snap)
 		}
 		got := ""
-		if blocker := checkEdit(snap, []byte(`{"A": {}, "B": {}}`), true); blocker.Blocks() {
+		if blocker := checkEdit(snap, snap.Cluster.Spec, []byte(`{"A": {}, "B": {}}`), true); blocker.Blocks() {
 			got = wait.Describe(blocker)
 		}
 

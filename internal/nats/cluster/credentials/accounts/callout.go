@@ -40,6 +40,8 @@ type callout struct {
 	Exempt []string `json:"exempt"`
 	Issuer string   `json:"issuer"`
 	XKey   string   `json:"xkey,omitempty"`
+	// Anonymous is the anonymous user, or "" for none, if that is not file.firstAnonymous. It can be the only field.
+	Anonymous *string `json:"anonymous,omitempty"`
 }
 
 // settings returns the auth_callout block.
@@ -121,11 +123,25 @@ func exposesRequests(cluster v1beta1.NatsClusterSpec, home string) bool {
 	return hasStreams || hasExport || hasLeafRemote
 }
 
-// wantedCallout returns the encoded callout of the spec, or "". No declared user depends on the service.
+// wantedCallout returns the encoded callout of the spec, or "".
 func (f file) wantedCallout() string {
+	c := f.calloutOfSpec()
+	if name := anonymousUser(f.spec.StaticAuth); name != ptr.Deref(f.firstAnonymous, name) {
+		c.Anonymous = &name
+	}
+	if c.User == "" && c.Anonymous == nil {
+		return ""
+	}
+
+	encoded, _ := json.Marshal(c) // only strings
+	return string(encoded)
+}
+
+// calloutOfSpec returns the callout for spec.staticAuth.authCallout. No declared user depends on the service.
+func (f file) calloutOfSpec() callout {
 	spec := f.spec.StaticAuth.AuthCallout
 	if spec.User == "" {
-		return ""
+		return callout{}
 	}
 
 	_, home := findUser(f.spec.StaticAuth, spec.User)
@@ -138,8 +154,7 @@ func (f file) wantedCallout() string {
 	exempt := sets.KeySet(f.delegatedUsers(c)).Insert(placeholder, f.system.Controller, f.system.Balancer)
 	exempt.Delete("") // there may be no system users
 	c.Exempt = sets.List(exempt)
-	encoded, _ := json.Marshal(c) // only strings
-	return string(encoded)
+	return c
 }
 
 // delegatedUsers returns the users that need an exemption, by login. nats-server delegates leaf nodes, the global
@@ -149,7 +164,7 @@ func (f file) delegatedUsers(c callout) map[string]string {
 	for _, account := range withGlobal(f.spec.StaticAuth) {
 		wholeAccount := account.Name == render.GlobalAccount || string(account.Name) == c.Account
 		for _, user := range account.Users {
-			login := cmp.Or(user.Certificate, user.Name)
+			login := loginName(user)
 			if user.NKeySecretRef.Name != "" {
 				login = f.logins.byUser[user.Name]
 			}
@@ -212,12 +227,15 @@ func (f file) checkCalloutLogins(servers observe.Servers) wait.Wait {
 }
 
 // variants returns the file without a callout, and with each one that a server has or is about to get, by Secret key.
-// A server that still awaits its restart can therefore reload its users.
+// A server that still awaits its restart can therefore reload its users. If the spec has no callout, the service of
+// such a server gets no more requests.
 func (f file) variants(revision string, servers observe.Servers) map[string][]byte {
 	callouts := sets.New("", f.wantedCallout())
 	f.services = []string{f.spec.StaticAuth.AuthCallout.User}
 	for _, server := range servers {
-		f.services = append(f.services, runningCallout(server).User)
+		if f.spec.StaticAuth.AuthCallout.User != "" {
+			f.services = append(f.services, runningCallout(server).User)
+		}
 		if server.StatefulSet != nil {
 			callouts.Insert(server.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationAuthCallout])
 		}
@@ -229,8 +247,12 @@ func (f file) variants(revision string, servers observe.Servers) map[string][]by
 	files := map[string][]byte{}
 	for encoded := range callouts {
 		variant := f
-		if err := json.Unmarshal([]byte(encoded), &variant.callout); err == nil { // "" is the variant without a callout
+		_ = json.Unmarshal([]byte(encoded), &variant.callout) // "" is the variant without a callout
+		if variant.callout.User != "" {
 			variant.remoteAccounts = append([]string{variant.callout.Account}, f.remoteAccounts...)
+		}
+		if running := cmp.Or(variant.callout.Anonymous, f.firstAnonymous); running != nil {
+			variant.spec.StaticAuth = withAnonymous(f.spec.StaticAuth, *running)
 		}
 		files[render.AccountsKeyFor(encoded)] = variant.encode(revision)
 	}

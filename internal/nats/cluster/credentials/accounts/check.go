@@ -67,10 +67,9 @@ func checkSystemAccount(applier *apply.Applier, snap observe.Snapshot) wait.Wait
 	return wait.Wait{}
 }
 
-// checkEdit blocks a file that the servers' streams do not fit. record is the value of keyJetStream, and inUse is true
+// checkEdit blocks a spec that the servers' streams do not fit. record is the value of keyJetStream, and inUse is true
 // if a server mounts the file.
-func checkEdit(snap observe.Snapshot, record []byte, inUse bool) wait.Wait {
-	spec := snap.Cluster.Spec
+func checkEdit(snap observe.Snapshot, spec v1beta1.NatsClusterSpec, record []byte, inUse bool) wait.Wait {
 	if spec.JetStream == nil {
 		return wait.Wait{}
 	}
@@ -92,7 +91,11 @@ func checkEdit(snap observe.Snapshot, record []byte, inUse bool) wait.Wait {
 	if takesNothing || snap.NeverReady() {
 		return wait.Wait{}
 	}
+	return checkReported(snap)
+}
 
+// checkReported blocks while a server that can start has not reported its streams.
+func checkReported(snap observe.Snapshot) wait.Wait {
 	for _, server := range snap.Known().Existing() {
 		_, answers := snap.Settled.Servers[server.Name]
 		reports := answers && server.WithoutSidecars().IsServing()
@@ -171,9 +174,12 @@ func CheckStranded(snap observe.Snapshot, wanted map[string]v1beta1.AccountJetSt
 
 	slices.Sort(stranded)
 	return gateUnused.Closed("The change would make these streams unreachable: "+
-		msgfmt.Within(stranded, maxStreamListBytes)).With(wait.EditSpec(advice),
-		wait.Do("Or back them up and delete them first").Discarding(loss.Whole("the messages of", "those streams")))
+		msgfmt.Within(stranded, maxStreamListBytes)).With(wait.EditSpec(advice), deleteStreams)
 }
+
+// deleteStreams is the way to remove an account that has streams. It needs none of the account's earlier logins.
+var deleteStreams = wait.Do("To remove the account, list it with a new user of your own, back up and delete the " +
+	"streams as that user, and repeat the edit").Discarding(loss.Whole("the messages of", "those streams"))
 
 // checkVolumes is CheckStranded while no server responds, as in a recreated cluster. It uses the records on the PVCs.
 func checkVolumes(snap observe.Snapshot, wanted limits) wait.Wait {
@@ -337,8 +343,7 @@ func checkStandalone(snap observe.Snapshot, wanted limits, streams map[string]se
 // deferLimits returns spec.staticAuth without the new or higher limits that a standalone server cannot reserve yet. Its
 // own limit follows the spec only after a volume expansion, reload or restart, and it could not start until then.
 // record is the value of keyJetStream.
-func deferLimits(snap observe.Snapshot, record []byte) *v1beta1.StaticAuth {
-	spec := snap.Cluster.Spec
+func deferLimits(snap observe.Snapshot, spec v1beta1.NatsClusterSpec, record []byte) *v1beta1.StaticAuth {
 	if spec.Replicas > 1 {
 		return spec.StaticAuth
 	}

@@ -40,6 +40,10 @@ type file struct {
 	variables bool
 	// mapsGlobal is true once the global account has had mappings. A reload keeps them if the key is absent.
 	mapsGlobal bool
+	// applied is the value of keyApplied.
+	applied *v1beta1.StaticAuth
+	// firstAnonymous is the anonymous user of the Pods whose callout names none, or nil if that is the spec's.
+	firstAnonymous *string
 	// callout and services are set by variants. services has the users of the wanted and the running callouts.
 	callout  callout
 	services []string
@@ -60,7 +64,10 @@ func (f file) encode(revision string) []byte {
 
 	// nats-server admits everyone if it has no user, or only those of the system account and no authorization block.
 	users := f.users(f.spec.StaticAuth.Users)
-	users = append(users, object{"user": placeholder, "allowed_connection_types": []string{render.ConnectionInProcess}})
+	users = append(users, unusableUser(placeholder))
+	if f.callout.User != "" && f.spec.StaticAuth.AuthCallout.User == "" {
+		users = append(users, unusableUser(placeholder+"-2")) // a new user makes a server drop the callout's clients
+	}
 	authorization := object{"users": users}
 	if f.callout.User != "" {
 		authorization["auth_callout"] = f.callout.settings()
@@ -70,14 +77,11 @@ func (f file) encode(revision string) []byte {
 	}
 
 	settings["authorization"] = authorization
-	if f.hasToken() {
+	if f.logins.token != "" { // while its Secret is missing, the placeholder keeps everyone out
 		settings["authorization"] = object{"token": f.logins.token}
 	}
-
-	for _, user := range render.StaticUsers(f.spec.StaticAuth) {
-		if ptr.Deref(user.Anonymous, false) {
-			settings["no_auth_user"] = user.Name
-		}
+	if name := anonymousUser(f.spec.StaticAuth); name != "" {
+		settings["no_auth_user"] = name
 	}
 
 	var text []byte
@@ -90,6 +94,10 @@ func (f file) encode(revision string) []byte {
 
 	text = append(text, render.IncludeConfig...)
 	return appendSettings(text, settings)
+}
+
+func unusableUser(name string) object {
+	return object{"user": name, "allowed_connection_types": []string{render.ConnectionInProcess}}
 }
 
 func (f file) accounts() object {
@@ -140,8 +148,8 @@ func (f file) account(spec v1beta1.StaticAccount) object {
 	if len(spec.Mappings) > 0 {
 		out["mappings"] = mappingsOf(spec.Mappings)
 	}
-	if spec.MaxConnections > 0 {
-		out["limits"] = object{"max_connections": spec.MaxConnections}
+	if spec.MaxConnections != 0 {
+		out["limits"] = object{"max_connections": max(spec.MaxConnections, 0)} // see noConnections
 	}
 	if js := spec.JetStream; js != nil {
 		out["jetstream"] = object{

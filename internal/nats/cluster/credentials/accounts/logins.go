@@ -9,7 +9,6 @@ import (
 
 	"github.com/nats-io/nkeys"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -23,58 +22,6 @@ type logins struct {
 	byUser map[string]string
 	// problems describes the other Secrets, without their content.
 	problems []string
-}
-
-// useSecretsOf gives the logins in applied the Secret references that they have in wanted. The edit that changed a
-// reference may have deleted the previous Secret. A user that was removed from an account that stays loses its login.
-func useSecretsOf(wanted, applied *v1beta1.StaticAuth) {
-	if applied.TokenSecretRef.Name != "" && wanted.TokenSecretRef.Name != "" {
-		applied.TokenSecretRef = wanted.TokenSecretRef
-	}
-
-	byName := usersByName(wanted)
-	stays := map[v1beta1.AccountName]bool{}
-	keepsLayout := len(byName) > 0 && onlyGlobal(wanted) == onlyGlobal(applied)
-	stays[render.GlobalAccount] = len(wanted.Users) > 0 || keepsLayout
-	for _, account := range wanted.Accounts {
-		stays[account.Name] = true
-	}
-
-	for _, account := range withGlobal(applied) {
-		for i, user := range account.Users {
-			if next, kept := byName[user.Name]; kept || stays[account.Name] {
-				followLogin(applied, &account.Users[i], next)
-			}
-		}
-	}
-}
-
-// onlyGlobal reports whether there is no account but the global one and the system account.
-func onlyGlobal(auth *v1beta1.StaticAuth) bool {
-	_, global := render.JetStreamAccounts(v1beta1.NatsClusterSpec{StaticAuth: auth})[render.GlobalAccount]
-	return global
-}
-
-// followLogin applies a changed login, or revokes the user if next has none. A change to or from a certificate, or
-// from an NKey to a password, depends on the listeners, and a change to or from the anonymous user needs a restart.
-// Those changes wait until the edit is no longer blocked.
-func followLogin(applied *v1beta1.StaticAuth, user *v1beta1.StaticUser, next v1beta1.StaticUser) {
-	isAnonymous := ptr.Deref(user.Anonymous, false) || ptr.Deref(next.Anonymous, false)
-	nkeyToPassword := user.NKeySecretRef.Name != "" && next.PasswordSecretRef.Name != ""
-	if isAnonymous || nkeyToPassword {
-		return
-	}
-
-	switch {
-	case user.Certificate == "" && next.Certificate == "":
-		user.PasswordSecretRef = next.PasswordSecretRef
-		user.NKeySecretRef = next.NKeySecretRef
-	case next.Certificate != user.Certificate && !hasSecret(next) && !hasSecret(*user):
-		user.Certificate = next.Certificate
-		if err := validateUsers(render.StaticUsers(applied)); err != nil {
-			user.Certificate = "" // another user has that login, so only revoke the old one
-		}
-	}
 }
 
 // readLogins reads each referenced Secret once.

@@ -130,20 +130,26 @@ func TestRun(t *testing.T) {
 		"new password":                  {accounts: same, password: "new", reloads: true},
 		"no JetStream report":           {accounts: same, password: "old", change: noReport, reloads: false},
 		"no JetStream report, password": {accounts: same, password: "new", change: noReport, reloads: true},
-		"blocked": {
-			accounts: user("u"),
+		"JetStream retained": {
+			accounts: `{name: A}, ` + user("u"),
 			password: "old",
 			reloads:  false,
 			reason:   v1beta1.ReasonAccountInUse,
 		},
-		"blocked, new password": {
+		"account retained": {
+			accounts: user("u"),
+			password: "old",
+			reloads:  true,
+			reason:   v1beta1.ReasonAccountInUse,
+		},
+		"retained, new password": {
 			accounts: user("u"),
 			password: "new",
 			reloads:  true,
 			reason:   v1beta1.ReasonAccountInUse,
 		},
-		"blocked, deleted password": {accounts: user("u"), reloads: true, reason: v1beta1.ReasonAccountInUse},
-		"blocked, other key": {
+		"retained, deleted password": {accounts: user("u"), reloads: true, reason: v1beta1.ReasonAccountInUse},
+		"retained, other key": {
 			accounts: user("new"),
 			password: "old",
 			reloads:  true,
@@ -188,7 +194,7 @@ func TestRun(t *testing.T) {
 		}
 
 		result, out := Run(t.Context(), env, snap)
-		if w := step.First(out.Waits...); w.Gate.Reason != c.reason || len(result.Pending) > 0 != c.reloads {
+		if w := step.First(append(out.Waits, result.Retention)...); w.Gate.Reason != c.reason || len(result.Pending) > 0 != c.reloads {
 			t.Errorf("%s: got %q (%s) and reloads %v, want %q and %t",
 				name, w.Gate.Reason, w.Cause, result.Pending, c.reason, c.reloads)
 		}

@@ -97,7 +97,7 @@ func validateUsers(users []v1beta1.StaticUser) error {
 			return fmt.Errorf("user %s: %w", user.Name, err)
 		}
 
-		login := cmp.Or(user.Certificate, user.Name)
+		login := loginName(user)
 		if other, taken := logins[login]; taken {
 			return fmt.Errorf("users %s and %s both log in as %s; change one", other, user.Name, login)
 		}

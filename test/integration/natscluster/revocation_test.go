@@ -1,0 +1,234 @@
+//go:build integration
+
+package natscluster
+
+import (
+	"errors"
+	"net/url"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+	"github.com/onsi/gomega"
+	"github.com/onsi/gomega/types"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/test/support/callout"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// userNamed returns a user with newPassword.
+func userNamed(name, fields string) string {
+	return `{name: ` + name + `, passwordSecretRef: {name: logins, key: other}, ` + fields + `}`
+}
+
+func asUser(name string) nats.Option { return nats.UserInfo(name, newPassword) }
+
+var ignoreErrors = nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})
+
+func (l *lab) useAuth(text string) func(*v1beta1.NatsClusterSpec) {
+	return func(s *v1beta1.NatsClusterSpec) { s.StaticAuth = l.staticAuth(text) }
+}
+
+func (l *lab) startWithAuth(text string) {
+	l.Helper()
+	cluster := withJetStream("demo", 1)
+	cluster.Spec.StaticAuth = l.staticAuth(text)
+	l.Add(loginSecret(), cluster)
+	l.untilSteady("demo")
+}
+
+// delivery subscribes, and returns a function that reports whether a message of a client of the same server arrives.
+func (l *lab) delivery(from, to *nats.Conn, subject string) func() bool {
+	l.Helper()
+	received := make(chan *nats.Msg, 1)
+	_, err := to.ChanSubscribe(subject, received)
+	l.Must(errors.Join(err, to.FlushTimeout(wait)))
+
+	return func() bool {
+		l.Must(errors.Join(from.Publish(subject, nil), from.FlushTimeout(wait), to.FlushTimeout(wait)))
+		select {
+		case <-received:
+			return true
+		default:
+			return false
+		}
+	}
+}
+
+func plannedStep(action preview.Action, reason string) types.GomegaMatcher {
+	return gomega.And(gomega.HaveField("Action", action), gomega.HaveField("Reason", gomega.ContainSubstring(reason)))
+}
+
+func TestRemovedAccountLosesAccessAndKeepsItsStreams(t *testing.T) {
+	t.Parallel()
+
+	l := start(t)
+	shop := `{name: shop, users: [` + userNamed("shop", "") + `]`
+	l.startWithAuth(`accounts: [` + shop + `, exports: [{type: Stream, subject: "events.>"}]},
+  {name: team, jetstream: {}, users: [` + appUser + `], imports: [{account: shop, type: Stream, subject: "events.>"}]}]`)
+	fill(t, l.appURL("demo-0", oldPassword), 1)
+	publisher := l.mustLogin(asUser("shop"))
+	member := l.mustLogin(nats.UserInfo("app", oldPassword))
+	l.Expect(l.delivery(publisher, member, "events.paid")()).To(gomega.BeTrue())
+	from := l.mark()
+
+	removal := l.useAuth(`accounts: [` + shop + `}, {name: new, users: [` + userNamed("new", "") + `]}]`)
+	l.Expect(l.previewChange(removal)).To(gomega.ConsistOf(
+		plannedStep(preview.Reload, "users or accounts"), plannedStep(preview.Blocked, "team/KEEP")))
+	l.change("demo", removal)
+
+	l.untilRefused("demo-0", nats.UserInfo("app", oldPassword))
+	l.Eventually(member.IsClosed).Should(gomega.BeTrue())
+	l.until("demo", "retaining", blockedBy(v1beta1.ReasonAccountInUse, "removed users and imports have no access"))
+	l.mustLogin(asUser("new")).Close()
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+
+	t.Log("Other changes proceed, and the streams survive the restart.")
+	publisher.Close()
+	l.change("demo", withMemory("300Mi"))
+	l.Eventually(func() []string { return l.stops(from) }).Should(gomega.HaveLen(1))
+	l.until("demo", "retaining", blockedBy(v1beta1.ReasonAccountInUse, "a new user of your own"))
+
+	t.Log("The remedy needs no earlier login.")
+	l.change("demo", l.useAuth(`accounts: [`+shop+`}, {name: team, jetstream: {}, users: [`+userNamed("admin", "")+`]}]`))
+	l.untilSteady("demo")
+	admin := "nats://" + url.UserPassword("admin", newPassword).String() + "@" + l.kubelet.Addr("demo-0-0") + ":4222"
+	expectStoredMessages(t, admin)
+	js, end := connect(t, admin)
+	l.Must(js.DeleteStream(t.Context(), "KEEP"))
+	end()
+
+	l.change("demo", removal)
+	l.untilSteady("demo")
+	l.untilRefused("demo-0", asUser("admin"))
+}
+
+func TestRemovalOfStaticAuthThatStreamsBlockEndsTheLogins(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	l := start(t)
+	team := `accounts: [{name: team, jetstream: {}, users: [` + appUser + `]}]`
+	l.startWithAuth(team)
+	fill(t, l.appURL("demo-0", oldPassword), 1)
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.StaticAuth = nil })
+
+	l.untilRefused("demo-0", nats.UserInfo("app", oldPassword))
+	l.untilRefused("demo-0")
+	l.until("demo", "blocked", blockedBy(v1beta1.ReasonAccountInUse, "team/KEEP"))
+
+	l.change("demo", l.useAuth(team))
+	l.untilSteady("demo")
+	expectStoredMessages(t, l.appURL("demo-0", oldPassword))
+}
+
+func TestInvalidEditStillRemovesAccess(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	l := start(t)
+	const (
+		exports = `exports: [{type: Stream, subject: "events.>"}]`
+		imports = `imports: [{account: shop, type: Stream, subject: "events.>"}]`
+	)
+	reader := userNamed("reader", `permissions: {subscribe: {allow: [secret, open]}}`)
+	original := `accounts: [{name: shop, users: [` + userNamed("shop", "") + `, ` + reader + `,
+  {name: guest, anonymous: true}], ` + exports + `}, {name: team, users: [` + userNamed("team", "") + `], ` +
+		imports + `}, {name: former, users: [` + appUser + `]}]`
+	l.startWithAuth(original)
+	publisher := l.mustLogin(asUser("shop"))
+	readerConn := l.mustLogin(asUser("reader"), ignoreErrors)
+	imported := l.delivery(publisher, l.mustLogin(asUser("team")), "events.paid")
+	secret := l.delivery(publisher, readerConn, "secret")
+	open := l.delivery(publisher, readerConn, "open")
+	guest := l.mustLogin()
+	former := l.mustLogin(nats.UserInfo("app", oldPassword))
+	l.Expect([]bool{imported(), secret(), open()}).To(gomega.HaveEach(true))
+
+	// The edit removes the export, but not its import.
+	reader = userNamed("reader", `permissions: {subscribe: {allow: [open, added]}}`)
+	invalid := l.useAuth(`accounts: [{name: shop, users: [` + userNamed("shop", "") + `, ` + reader + `]},
+  {name: team, users: [` + userNamed("team", "") + `], ` + imports + `}]`)
+	l.Expect(l.previewChange(invalid)).To(gomega.ConsistOf(
+		plannedStep(preview.Blocked, "no such Stream export"), plannedStep(preview.Reload, "imports end")))
+	l.change("demo", invalid)
+
+	l.untilRefused("demo-0")
+	l.untilRefused("demo-0", nats.UserInfo("app", oldPassword))
+	l.Eventually(guest.IsClosed).Should(gomega.BeTrue())
+	l.Eventually(former.IsClosed).Should(gomega.BeTrue())
+	l.Eventually(imported).Should(gomega.BeFalse())
+	l.Eventually(secret).Should(gomega.BeFalse())
+	l.Expect(open()).To(gomega.BeTrue())
+	l.Expect(l.delivery(publisher, readerConn, "added")()).To(gomega.BeFalse())
+
+	l.change("demo", l.useAuth(original))
+	l.untilSteady("demo")
+	l.Expect(imported()).To(gomega.BeTrue())
+	l.mustLogin().Close()
+}
+
+func TestRestartOnlyChangeDelaysNoRevocation(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	l := start(t)
+	service := callout.Service{Account: "apps"}
+	service.Issuer, _ = nkeys.CreateAccount()
+	issuer, _ := service.Issuer.PublicKey()
+	accounts := func(users string) string {
+		return `accounts: [{name: login, users: [` + userNamed("service", "") + `]}, {name: apps, users: [` + users + `]}]`
+	}
+	l.startWithAuth(accounts(appUser) + "\nauthCallout: {user: service, issuer: " + issuer + "}")
+	serviceConn := l.mustLogin(asUser("service"), ignoreErrors)
+	l.Must(service.Serve(serviceConn))
+	admitted := l.mustLogin(nats.Token(callout.Token))
+	app := l.mustLogin(nats.UserInfo("app", oldPassword))
+	from := l.mark()
+
+	// A server can reload neither a new anonymous user nor the removal of the callout.
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
+		s.StaticAuth = l.staticAuth(accounts(`{name: guest, anonymous: true}`))
+		s.Rollout.Paused = new(true)
+	})
+
+	l.Eventually(app.IsClosed).Should(gomega.BeTrue())
+	l.Eventually(admitted.IsClosed).Should(gomega.BeTrue())
+	l.Expect(l.login("demo-0", nats.UserInfo("app", oldPassword))).Error().To(gomega.HaveOccurred())
+	l.Expect(l.login("demo-0", nats.Token(callout.Token))).Error().To(gomega.HaveOccurred())
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+
+	serviceConn.Close()
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Rollout.Paused = nil })
+	l.untilSteady("demo")
+	guest := l.mustLogin()
+
+	t.Log("The anonymous user gets a password.")
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
+		s.StaticAuth = l.staticAuth(accounts(userNamed("guest", "")))
+		s.Rollout.Paused = new(true)
+	})
+	l.untilRefused("demo-0")
+	l.Eventually(guest.IsClosed).Should(gomega.BeTrue())
+	l.Expect(l.stops(from)).To(gomega.HaveLen(1))
+}
+
+func TestReplacedTokenEndsAlthoughItsSuccessorIsMissing(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	l := start(t)
+	l.startWithAuth(loginToken)
+
+	l.change("demo", l.useAuth(`tokenSecretRef: {name: absent, key: token}`))
+
+	l.untilTokenRefused("demo-0")
+	l.untilRefused("demo-0")
+
+	l.change("demo", l.useAuth(`tokenSecretRef: {name: logins, key: other}`))
+	l.untilSteady("demo")
+	l.mustLogin(nats.Token(newPassword)).Close()
+}
