@@ -359,5 +359,7 @@ func TestExpiredAccountIsNotTreatedAsEmpty(t *testing.T) {
 	l.restart(l.servers[0])
 	l.start()
 	l.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
+
+	l.cancelDeletion("data")
 	l.awaitStream(l.connect(0, owner))
 }

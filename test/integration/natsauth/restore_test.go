@@ -355,13 +355,14 @@ func TestAccountWithAStreamOutlastsTheSystemUser(t *testing.T) {
 	l.Delete("NatsConnection", "auth-controller")
 	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
 
-	l.Delete(accountKind, "orders")
-	l.awaitReady(accountKind, "orders", v1beta1.ReasonObservationFailed)
-
-	l.restore(saved)
-	l.awaitReady(accountKind, "orders", v1beta1.ReasonJetStreamDataRemains)
+	l.removeAndWait(accountKind, "orders")
 	l.awaitStream(conn)
 
+	l.restore(saved)
+	l.Eventually(conn.IsClosed).Should(gomega.BeTrue())
+
+	l.addAccount("orders", withJetStream)
+	l.awaitStream(l.connect(0, l.credentials("orders-admin")))
 	l.Must(l.checkRejected(old))
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
@@ -32,7 +33,8 @@ func TestStreamsBlockAccountDeletion(t *testing.T) {
 	l.addAccount("data", withJetStream)
 	key := l.account("data").PublicKey
 	guest := l.addUser("guest", "data")
-	conn := l.connect(0, l.addUser("owner", "data"))
+	owner := l.addUser("owner", "data")
+	conn := l.connect(0, owner)
 	l.addStream(conn, jetstream.MemoryStorage)
 
 	l.edit(accountKind, "data", "limits: null")
@@ -40,13 +42,16 @@ func TestStreamsBlockAccountDeletion(t *testing.T) {
 
 	l.annotate(accountKind, "data", v1beta1.AnnotationAcceptStreamAccessLoss, "false") // only its name is consent
 	l.Delete(accountKind, "data")
-	l.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
-
+	l.awaitDisabled(conn, "data", owner)
 	l.removeAndWait(userKind, "guest")
-	l.Must(l.checkRejected(guest))
-	l.awaitStream(conn)
 
-	l.Must(conn.PublishRequest("$JS.API.STREAM.DELETE.S", conn.NewInbox(), nil))
+	l.cancelDeletion("data")
+	conn = l.connect(0, owner)
+	l.awaitStream(conn)
+	l.Must(l.checkRejected(guest))
+
+	l.awaitReply(conn, "$JS.API.STREAM.DELETE.S", "success")
+	l.Delete(accountKind, "data")
 	l.AwaitGone(accountKind, "data")
 	l.Eventually(storedJWT).WithArguments(l.servers[0], key).Should(gomega.BeEmpty())
 	l.restartUntilHealthy(l.servers[0])
@@ -187,8 +192,36 @@ func TestAccountDeletionWaitsForAServerThatLostTheAccount(t *testing.T) {
 	l.Delete(accountKind, "data")
 	l.restart(server)
 	l.start()
-	l.awaitStream(l.connect(0, owner))
 	l.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
+
+	l.cancelDeletion("data")
+	l.awaitStream(l.connect(0, owner))
+}
+
+// awaitDisabled waits until an account whose deletion waits for its streams has locked a client out.
+func (l *lab) awaitDisabled(conn *nats.Conn, account string, credentials []byte) {
+	l.Helper()
+	l.Eventually(conn.IsClosed).Should(gomega.BeTrue(), "the client is still connected")
+	l.Eventually(func() string {
+		return l.Await(accountKind, account, v1beta1.ConditionReady, v1beta1.ReasonJetStreamDataRemains)
+	}).Should(gomega.ContainSubstring("allows no connections"))
+	l.Expect(dial(l.servers[0], credentials)).Error().To(gomega.HaveOccurred())
+}
+
+// cancelDeletion rewrites the annotation that kubectl apply would, and waits for the new account.
+func (l *lab) cancelDeletion(account string) {
+	l.Helper()
+	current := func() *v1beta1.NatsAccount {
+		found := &v1beta1.NatsAccount{}
+		l.Must(client.IgnoreNotFound(l.Client.Get(l.Context(), l.Key(account), found)))
+		return found
+	}
+	l.Eventually(current).Should(gomega.HaveField("Annotations", gomega.HaveKey(v1beta1.AnnotationDeletionPending)))
+	deleted := current().UID
+
+	l.annotate(accountKind, account, corev1.LastAppliedConfigAnnotation, "{}")
+	l.Eventually(current).ShouldNot(gomega.HaveField("UID", gomega.BeElementOf(deleted, types.UID(""))))
+	l.Await(accountKind, account, v1beta1.ConditionDistributed, v1beta1.ReasonAllServersCurrent)
 }
 
 // addStream creates the stream S with one message and a replica on every server.

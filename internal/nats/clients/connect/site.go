@@ -3,6 +3,7 @@ package connect
 import (
 	"context"
 	"regexp"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -11,6 +12,7 @@ import (
 
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -67,6 +69,31 @@ func clusterAt(url string) (key client.ObjectKey, isLocal bool) {
 	return client.ObjectKey{Namespace: parts[3], Name: name}, true
 }
 
+// NamesOnlyMissingClusters reports whether every server of a NatsConnection is a Service of this Kubernetes cluster
+// whose NatsCluster does not exist. That is also true of servers that Holdfast does not run, so it means that they are
+// gone only if they do not respond. It returns false after a failed read.
+func NamesOnlyMissingClusters(ctx context.Context, cache, live client.Reader, name client.ObjectKey) bool {
+	connection := &natsv1beta1.NatsConnection{}
+	if err := cache.Get(ctx, name, connection); err != nil {
+		return false
+	}
+
+	return lists.All(connection.Spec.Servers, func(url string) bool {
+		key, isLocal := clusterAt(url)
+		if !isLocal || !strings.Contains(url, ".svc") { // nats.example could be a public host
+			return false
+		}
+		_, err := readCluster(ctx, live, key)
+		return apierrors.IsNotFound(err)
+	})
+}
+
+func readCluster(ctx context.Context, live client.Reader, key client.ObjectKey) (*unstructured.Unstructured, error) {
+	cluster := &unstructured.Unstructured{} // the kind may not be installed
+	cluster.SetGroupVersionKind(clusterv1beta1.GroupVersion.WithKind(clusterv1beta1.KindNatsCluster))
+	return cluster, live.Get(ctx, key, cluster)
+}
+
 // runsAlone reports whether the URL and the domain lead only to the servers of a NatsCluster.
 func runsAlone(ctx context.Context, live client.Reader, url, domain string) (bool, error) {
 	key, isLocal := clusterAt(url)
@@ -74,9 +101,7 @@ func runsAlone(ctx context.Context, live client.Reader, url, domain string) (boo
 		return false, nil
 	}
 
-	cluster := &unstructured.Unstructured{} // the kind may not be installed
-	cluster.SetGroupVersionKind(clusterv1beta1.GroupVersion.WithKind(clusterv1beta1.KindNatsCluster))
-	err := live.Get(ctx, key, cluster)
+	cluster, err := readCluster(ctx, live, key)
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || meta.IsNoMatchError(err) {
 		return false, nil
 	}

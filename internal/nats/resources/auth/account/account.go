@@ -142,8 +142,7 @@ func (s *State) Build(set keys.Set, imports jwt.Imports) (*jwt.AccountClaims, er
 	}
 
 	s.marker().Set(wanted)
-	needed := max(len(s.Revocations(set.Signers.Public())), 1)
-	if revocation.Capacity(wanted, s.MaxSize) < needed {
+	if !s.hasRoom(wanted, set.Signers.Public()) {
 		err = resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would exceed %d bytes.", s.MaxSize).
 			With(wait.EditSpec("Remove exports or imports, rotate the signing key to clear the revocations, or raise the " +
 				"servers' maxPayload"))
@@ -153,13 +152,27 @@ func (s *State) Build(set keys.Set, imports jwt.Imports) (*jwt.AccountClaims, er
 
 // Retained returns the last valid claims for an invalid spec, without the access that the spec has removed.
 func (s *State) Retained(imports jwt.Imports, signers keys.Signers) *jwt.AccountClaims {
-	retained := claims.WithoutRemovedRoles(claims.Retain(s.Current, imports, signers), s.Spec.Roles)
+	valid := claims.WithoutRemovedRoles(claims.Retain(s.Current, imports, signers), s.Spec.Roles)
 	var results jwt.ValidationResults
 	s.callout.Validate(&results)
-	if s.callout.IsEnabled() && results.IsEmpty() && retained.HasExternalAuthorization() {
+	hasCallout := s.callout.IsEnabled() && results.IsEmpty()
+	if hasCallout && valid.HasExternalAuthorization() {
+		valid.Authorization = s.callout
+	}
+
+	retained := claims.Restrict(valid, s.Spec, false /* denyRoles */)
+	if hasCallout { // a new callout ends the unchecked logins
 		retained.Authorization = s.callout
 	}
+	if !s.hasRoom(retained, claims.SigningKeys(retained)) {
+		return claims.Restrict(valid, s.Spec, true /* denyRoles */)
+	}
 	return retained
+}
+
+// hasRoom reports whether a JWT with the claims and signing keys can also hold the revocations.
+func (s *State) hasRoom(account *jwt.AccountClaims, signingKeys []string) bool {
+	return revocation.Capacity(account, s.MaxSize) >= max(len(s.Revocations(signingKeys)), 1)
 }
 
 // Recover returns the claims that wanted discards from an account whose history is unknown. It returns a problem if

@@ -30,24 +30,29 @@ func buildRoles(specs []v1beta1.Role) (Roles, error) {
 				With(wait.EditSpec("Correct the spec"))
 		}
 
-		for _, subject := range slices.Concat(user.Pub.Allow, user.Pub.Deny, user.Sub.Allow, user.Sub.Deny) {
-			if strings.Contains(placeholder.ReplaceAllString(subject, "x"), "{{") {
-				return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "Role %s has an unknown template in %q.", spec.Name,
-					subject).With(wait.EditSpec("Use name(), subject(), account-name(), account-subject() or tag(namespace)"))
-			}
-		}
-
-		if slices.ContainsFunc([]jwt.StringList{user.Sub.Allow, user.Sub.Deny}, mixesTemplateAndQueue) {
-			return nil, resource.Stalled(v1beta1.ReasonInvalidJWT,
-				"Role %s has a template and a queue group in one list, which servers cannot apply.", spec.Name).
-				With(wait.EditSpec("Remove the templates or the queue groups from that list"))
-		}
-		if err := Validate(&user); err != nil {
+		if err := checkRole(spec.Name, &user); err != nil {
 			return nil, err
 		}
 		roles[spec.Name] = user.UserPermissionLimits
 	}
 	return roles, nil
+}
+
+// checkRole returns a problem unless servers can apply the user's permissions as those of a role.
+func checkRole(name v1beta1.RoleName, user *jwt.UserClaims) error {
+	for _, subject := range slices.Concat(user.Pub.Allow, user.Pub.Deny, user.Sub.Allow, user.Sub.Deny) {
+		if strings.Contains(placeholder.ReplaceAllString(subject, "x"), "{{") {
+			return resource.Stalled(v1beta1.ReasonInvalidJWT, "Role %s has an unknown template in %q.", name, subject).
+				With(wait.EditSpec("Use name(), subject(), account-name(), account-subject() or tag(namespace)"))
+		}
+	}
+
+	if slices.ContainsFunc([]jwt.StringList{user.Sub.Allow, user.Sub.Deny}, mixesTemplateAndQueue) {
+		return resource.Stalled(v1beta1.ReasonInvalidJWT,
+			"Role %s has a template and a queue group in one list, which servers cannot apply.", name).
+			With(wait.EditSpec("Remove the templates or the queue groups from that list"))
+	}
+	return Validate(user)
 }
 
 // mixesTemplateAndQueue reports whether servers would take a queue group for an invalid subject. They drop it from an

@@ -212,7 +212,7 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 		if a.Current == nil {
 			return invalid
 		}
-		wanted = a.Retained(imports.Allowed, set.Signers)
+		wanted = a.Retained(imports.Allowed, a.remainingSigners(ctx, set))
 	} else {
 		importers, err := refs.ListAccounts(ctx, a.Client, refs.To(a.ID()))
 		if err != nil {
@@ -239,6 +239,20 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 
 	a.SetCondition(v1beta1.ConditionReady, true, reason, message)
 	return nil
+}
+
+// remainingSigners returns the signing keys for an invalid spec, or nil to keep the present ones. Without a usable
+// identity, keys are only removed. While a listed seed is unreadable, none is, because it may be that of any key.
+func (a *accountRun) remainingSigners(ctx context.Context, set keys.Set) keys.Signers {
+	if len(set.Signers) > 0 {
+		return set.Signers
+	}
+
+	listed, err := a.keys.Signers(ctx, keys.OwnerOf(a.Object))
+	if err != nil || len(listed) < len(keys.OwnerOf(a.Object).Keys.Signing) {
+		return nil
+	}
+	return listed.Only(a.Status.SigningKeys...)
 }
 
 // calloutDigest tells a callout that is restored or put back from a new one.

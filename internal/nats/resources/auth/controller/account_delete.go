@@ -17,6 +17,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
@@ -25,7 +27,7 @@ import (
 )
 
 // finalize hands the deletion to the NatsOperator, which retries it for as long as the last JWT is valid. An account
-// that has to wait stays in service, so it still needs renewals and revocations.
+// that has to wait is disabled, and still needs renewals and revocations.
 func (a *accountRun) finalize(ctx context.Context) error {
 	a.RequeueAfter(a.RetryPeriod)
 	if hasEmptyStatus(a.Object) {
@@ -53,15 +55,14 @@ func (a *accountRun) finalize(ctx context.Context) error {
 	return resource.IgnoreProblem(err)
 }
 
-// awaitStreams keeps an account in service while its deletion waits, and returns the reason.
+// awaitStreams disables an account while its deletion waits, and returns the reason.
 func (a *accountRun) awaitStreams(ctx context.Context, remains error) error {
-	// In a terminating namespace, a tenant that issues its own users could otherwise keep them by keeping a stream.
 	id := a.ID()
 	namespace := &corev1.Namespace{}
 	err := a.Live.Get(ctx, client.ObjectKey{Name: id.Namespace}, namespace)
 	if apierrors.IsForbidden(err) {
 		if readErr := a.CheckCurrent(ctx); apierrors.IsForbidden(readErr) {
-			// The controller's RoleBinding was deleted with the namespace, so it cannot keep the account in service.
+			// The controller's RoleBinding was deleted with the namespace, so it cannot renew the account.
 			removeErr := a.remove(ctx, false /* empty */)
 			return cmp.Or(removeErr, err)
 		}
@@ -70,16 +71,21 @@ func (a *accountRun) awaitStreams(ctx context.Context, remains error) error {
 		log.FromContext(ctx).Error(err, "Cannot check whether the namespace is being deleted")
 	}
 
-	wasDisabled := a.JWT != "" && len(a.Status.SigningKeys) == 0
-	disable := isDeleting(namespace) || wasDisabled
 	blocked := resource.WaitOf(remains)
-	if disable {
+	switch {
+	case isDeleting(namespace):
 		blocked = blocked.Gate.Closed(
 			"The account may have streams, and allows no connections because its namespace is being deleted.")
-	} else {
+	case resource.ReasonOf(remains) == v1beta1.ReasonJetStreamDataRemains:
+		blocked = blocked.Gate.Closed(blocked.Cause+" It allows no connections.").With(canceldeletion.Remedy,
+			wait.Do("To delete the streams, cancel the deletion, delete them, and delete the account again").
+				Discarding(loss.Whole("the streams of account", id.Name)))
+	default:
 		blocked.Remedies = slices.Insert(blocked.Remedies, 0, canceldeletion.Remedy)
 	}
 
+	// The servers' revocations must be recovered first, because the disabled JWT replaces theirs.
+	disable := isDeleting(namespace) || !a.IsRecovering()
 	if err := a.sync(ctx, disable); resource.IgnoreProblem(err) != nil {
 		return err
 	}
@@ -105,9 +111,9 @@ func (a *accountRun) acceptAccessLoss() consent.Consent {
 }
 
 // checkDeletion returns a problem if the deletion must wait for streams, and reports whether it found none. An account
-// without its NatsOperator or grant cannot stay in service, so it does not wait. Neither does a displaced one.
+// without its NatsOperator, grant or servers cannot be checked, so it does not wait. Neither does a displaced one.
 func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) {
-	if a.acceptAccessLoss().Given() || !a.WasPushed() {
+	if a.acceptAccessLoss().Given() || !a.WasPushed() || !a.hasServers(ctx) {
 		return false, nil
 	}
 	if err := refs.Resolve(ctx, a.Client, a.Object, a.Operator(), &a.operator); err != nil {
@@ -130,10 +136,16 @@ func (a *accountRun) refreshHolder(ctx context.Context) (displaced bool) {
 	return resource.ReasonOf(err) == v1beta1.ReasonDisplaced || a.IsDisplaced() || a.CheckNamespace() != nil
 }
 
-// hasSystemConnection reports whether a system connection exists, working or not.
-func (r *shared) hasSystemConnection(ctx context.Context) bool {
+// hasServers reports whether a system connection exists, working or not, and its NatsCluster is not known to be gone.
+func (r *shared) hasServers(ctx context.Context) bool {
 	_, err := r.roster.Servers(ctx)
-	return !errors.Is(err, resolver.ErrNotConfigured)
+	return !errors.Is(err, resolver.ErrNotConfigured) && !r.isClusterGone(ctx)
+}
+
+// isClusterGone reports whether the system connection fails, and names only NatsClusters that do not exist.
+func (r *shared) isClusterGone(ctx context.Context) bool {
+	_, err := r.roster.Servers(ctx)
+	return err != nil && connect.NamesOnlyMissingClusters(ctx, r.cache, r.applier.Reader, r.systemConnection)
 }
 
 func (a *accountRun) listStreams(ctx context.Context) account.Lister {

@@ -52,7 +52,7 @@ func (u *userRun) finalize(ctx context.Context) error {
 func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
 	phase := u.phase(ctx)
 	if phase == revocation.Distributing || phase == revocation.Kicking {
-		if u.locksOutController(ctx) {
+		if u.locksOutController(ctx) || u.isClusterGone(ctx) {
 			phase = revocation.Abandoned // the account pushes the revocation when the user is created again
 		}
 	}
@@ -96,7 +96,7 @@ func (u *userRun) locksOutController(ctx context.Context) bool {
 func (u *userRun) reportJournal(ctx context.Context) (err error) {
 	for _, key := range u.User.Status.ReplacedKeys {
 		recordErr := u.unrevoked.record(ctx, refs.Of(u.User), key, u.accountID,
-			"The account, its NatsOperator or the system connection no longer exists.")
+			"The account, its NatsOperator, the system connection or the NatsCluster no longer exists.")
 		err = errors.Join(err, recordErr)
 	}
 	return err
@@ -168,7 +168,7 @@ func (u *userRun) loadAccount(ctx context.Context) error {
 }
 
 func (u *userRun) phase(ctx context.Context) revocation.Phase {
-	return u.Phase(u.systemConnection.Name != "", u.hasSystemConnection(ctx))
+	return u.Phase(u.systemConnection.Name != "", u.hasServers(ctx))
 }
 
 // pruneJournal clears the journal of a live user when the servers have the revocations, or after reporting that they

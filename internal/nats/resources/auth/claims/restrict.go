@@ -1,0 +1,91 @@
+package claims
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/nats-io/jwt/v2"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+)
+
+// Restrict returns the claims without the exports, role permissions and connections that the spec no longer allows. The
+// spec may be invalid. If denyRoles is true, a role that loses a subject loses all, which never enlarges the JWT.
+func Restrict(account *jwt.AccountClaims, spec v1beta1.NatsAccountSpec, denyRoles bool) *jwt.AccountClaims {
+	reduced := *account
+	reduced.Exports = keepExports(account.Exports, lists.FlatMap(spec.Exports, expand))
+
+	reduced.SigningKeys = maps.Clone(account.SigningKeys)
+	for key, scope := range account.SigningKeys {
+		role, isRole := scope.(*jwt.UserScope)
+		if !isRole {
+			continue
+		}
+		if wanted := lists.Find(spec.Roles, func(r v1beta1.Role) bool { return string(r.Name) == role.Role }); wanted != nil {
+			narrowed := *role
+			narrowed.Template = narrowRole(role.Template, *wanted, denyRoles)
+			reduced.SigningKeys[key] = &narrowed
+		}
+	}
+
+	if spec.Limits != nil {
+		wanted := jwt.NewAccountClaims(account.Subject).Limits
+		setLimits(&wanted, *spec.Limits)
+		reduced.Limits.Conn = lowerLimit(account.Limits.Conn, wanted.Conn)
+		reduced.Limits.LeafNodeConn = lowerLimit(account.Limits.LeafNodeConn, wanted.LeafNodeConn)
+	}
+	return &reduced
+}
+
+func lowerLimit(a, b int64) int64 {
+	if a < 0 || b < 0 { // no limit
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// keepExports returns the previous exports that a wanted one includes. They become private if that one is.
+func keepExports(previous jwt.Exports, wanted []*jwt.Export) (kept jwt.Exports) {
+	for _, export := range previous {
+		next, found := lists.Lookup(wanted, func(other *jwt.Export) bool {
+			return other.Type == export.Type && covers(string(other.Subject), string(export.Subject))
+		})
+		if found {
+			updated := *export
+			updated.TokenReq = export.TokenReq || next.TokenReq
+			kept.Add(&updated)
+		}
+	}
+	return kept
+}
+
+// narrowRole returns what both the old permissions of a role and its spec allow.
+func narrowRole(old jwt.UserPermissionLimits, spec v1beta1.Role, deny bool) jwt.UserPermissionLimits {
+	var wanted jwt.UserClaims
+	_ = setAccess(&wanted, spec.Permissions, spec.ConnectionTypes) // invalid permissions deny everything
+
+	both := old
+	both.Pub = Intersect(old.Pub, wanted.Pub)
+	both.Sub = Intersect(old.Sub, wanted.Sub)
+	if deny || checkRole(spec.Name, &jwt.UserClaims{User: jwt.User{UserPermissionLimits: both}}) != nil {
+		if narrowsPermission(old.Pub, wanted.Pub) {
+			both.Pub = denyAll()
+		}
+		if narrowsPermission(old.Sub, wanted.Sub) {
+			both.Sub = denyAll()
+		}
+	}
+
+	types := wanted.AllowedConnectionTypes
+	if len(types) > 0 && len(old.AllowedConnectionTypes) > 0 {
+		types = lists.Filter(old.AllowedConnectionTypes, types.Contains)
+		if len(types) == 0 { // an empty list would allow all
+			types = jwt.StringList{jwt.ConnectionTypeInProcess}
+		}
+	}
+	if len(types) > 0 {
+		both.AllowedConnectionTypes = slices.Clone(types)
+	}
+	return both
+}

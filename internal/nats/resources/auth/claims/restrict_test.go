@@ -1,0 +1,78 @@
+package claims
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/nats-io/jwt/v2"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+)
+
+func TestNarrowRole(t *testing.T) {
+	type list = []string
+	for name, c := range map[string]struct {
+		old    jwt.Permission
+		wanted v1beta1.SubjectPermission
+		deny   bool
+		want   jwt.Permission
+	}{
+		"widened": {
+			old:    jwt.Permission{Allow: list{"a"}},
+			wanted: v1beta1.SubjectPermission{Allow: list{"a", "b"}},
+			want:   jwt.Permission{Allow: list{"a"}},
+		},
+		"narrowed and widened": {
+			old:    jwt.Permission{Allow: list{"a.>", "b"}, Deny: list{"a.1"}},
+			wanted: v1beta1.SubjectPermission{Allow: list{"a.*", "c"}, Deny: list{"a.2"}},
+			want:   jwt.Permission{Allow: list{"a.*"}, Deny: list{"a.1", "a.2"}},
+		},
+		"first allow list": {
+			wanted: v1beta1.SubjectPermission{Allow: list{"a"}},
+			want:   jwt.Permission{Allow: list{"a"}},
+		},
+		"nothing in common": {
+			old:    jwt.Permission{Allow: list{"a"}},
+			wanted: v1beta1.SubjectPermission{Allow: list{"b"}},
+			want:   denyAll(),
+		},
+		"unknown template": {wanted: v1beta1.SubjectPermission{Deny: list{"{{typo()}}"}}, want: denyAll()},
+		"no room":          {wanted: v1beta1.SubjectPermission{Deny: list{"a"}}, deny: true, want: denyAll()},
+	} {
+		spec := v1beta1.Role{Permissions: &v1beta1.Permissions{Publish: &c.wanted}}
+		old := jwt.UserPermissionLimits{Permissions: jwt.Permissions{Pub: c.old}}
+
+		got := narrowRole(old, spec, c.deny)
+
+		if diff := cmp.Diff(jwt.Permissions{Pub: c.want}, got.Permissions, cmpopts.EquateEmpty()); diff != "" {
+			t.Errorf("%s: (-want +got)\n%s", name, diff)
+		}
+		// Each reconcile starts from the last result, and must not sign another JWT.
+		if diff := cmp.Diff(got, narrowRole(got, spec, c.deny)); diff != "" {
+			t.Errorf("%s, repeated: (-first +second)\n%s", name, diff)
+		}
+	}
+}
+
+func TestRestrictExportsAndConnections(t *testing.T) {
+	account := jwt.NewAccountClaims("A")
+	account.Exports = jwt.Exports{{Subject: "kept", Type: jwt.Stream}, {Subject: "removed", Type: jwt.Stream}}
+	account.Limits.LeafNodeConn = 1
+	spec := v1beta1.NatsAccountSpec{
+		Exports: []v1beta1.Export{{Subject: "kept", Access: v1beta1.AccessPrivate}, {Subject: "added"}},
+		Limits:  &v1beta1.AccountLimits{Connections: new(int64(0))},
+	}
+
+	got := Restrict(account, spec, false /* denyRoles */)
+
+	if diff := cmp.Diff(jwt.Exports{{Subject: "kept", Type: jwt.Stream, TokenReq: true}}, got.Exports); diff != "" {
+		t.Errorf("exports: (-want +got)\n%s", diff)
+	}
+	if got.Limits.Conn != 0 {
+		t.Errorf("connections = %d, want 0", got.Limits.Conn)
+	}
+	if got.Limits.LeafNodeConn != 1 {
+		t.Errorf("leaf nodes = %d, want 1", got.Limits.LeafNodeConn)
+	}
+}
