@@ -111,6 +111,8 @@ var natsSteps = map[string]coverage{
 	"startScaledServers":    {by: "r.Started"},
 	"syncAccounts":          {by: "r.Accounts"},
 	"revokeLogins":          {by: "r.Accounts"},
+	"narrowNetwork":         {by: "r.Narrowed"},
+	"withdrawClientCAs":     {by: "r.CAReload"},
 	"repairReplicas":        {by: "previewRepair"},
 	"ensureCertificates":    {by: "r.Waiting"},
 	"syncWorkloads":         {by: "r.Workload"},
@@ -135,7 +137,7 @@ var natsSteps = map[string]coverage{
 	"prepareRenderInput": rendered,
 	"renderSpec":         rendered,
 
-	"revokeLeafRemotes":  {exempt: "it follows the withdrawal of a NatsReferenceGrant, and no edit of the NatsCluster"},
+	"revokeLeafRemotes":  {exempt: "it only closes the remotes that a withdrawn grant or the edit itself removes"},
 	"followIsolation":    {exempt: "it stops no server, and plan itself names the listeners that stay closed"},
 	"cancelDeletion":     {exempt: "it keeps the servers of a deleted cluster running"},
 	"moveLeaders":        {exempt: "it follows damage, and stops no server"},

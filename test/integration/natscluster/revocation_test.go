@@ -6,14 +6,19 @@ import (
 	"errors"
 	"net/url"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 	"github.com/onsi/gomega"
 	"github.com/onsi/gomega/types"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/callout"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -231,4 +236,126 @@ func TestReplacedTokenEndsAlthoughItsSuccessorIsMissing(t *testing.T) {
 	l.change("demo", l.useAuth(`tokenSecretRef: {name: logins, key: other}`))
 	l.untilSteady("demo")
 	l.mustLogin(nats.Token(newPassword)).Close()
+}
+
+// blockSpec makes the spec invalid.
+var blockSpec = inline(`{"port": 1}`)
+
+func TestBlockedEditStillClosesTheNetwork(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	l := start(t)
+	peer := func(cidr string) networkingv1.NetworkPolicyPeer {
+		return networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{CIDR: cidr}}
+	}
+	kept := peer("10.1.0.0/16")
+	removed := peer("10.2.0.0/16")
+	added := peer("10.3.0.0/16")
+	cluster := plain("demo", 1)
+	cluster.Spec.StaticAuth = l.staticAuth(`users: [` + appUser + `]`)
+	cluster.Spec.ClientsFrom = []networkingv1.NetworkPolicyPeer{kept, removed}
+	cluster.Spec.Service = &v1beta1.ServiceTemplate{Type: corev1.ServiceTypeLoadBalancer}
+	cluster.Spec.WebSocket = &v1beta1.AdvertisedListener{}
+	l.Add(loginSecret(), cluster)
+	l.untilSteady("demo")
+	peers := func() (all []networkingv1.NetworkPolicyPeer) {
+		for _, rule := range env.Get(l, "demo", &networkingv1.NetworkPolicy{}).Spec.Ingress {
+			all = append(all, rule.From...)
+		}
+		return all
+	}
+
+	edit := func(s *v1beta1.NatsClusterSpec) {
+		blockSpec(s)
+		s.ClientsFrom = []networkingv1.NetworkPolicyPeer{kept, added}
+		s.Service = nil
+		s.WebSocket = nil
+	}
+	l.Expect(l.previewChange(edit)).To(gomega.ContainElement(
+		gomega.HaveField("Targets", gomega.ConsistOf("NetworkPolicy/demo", "Service/demo", "Service/demo-websocket"))))
+	l.change("demo", edit)
+
+	l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonInvalidSpec))
+	l.Expect(peers()).To(gomega.ContainElement(kept))
+	l.Expect(peers()).NotTo(gomega.ContainElement(gomega.BeElementOf(removed, added)))
+	l.Expect(env.Get(l, "demo", &corev1.Service{}).Spec.Type).To(gomega.Equal(corev1.ServiceTypeClusterIP))
+	l.Expect(l.Client.Get(t.Context(), l.Key("demo-websocket"), &corev1.Service{})).
+		To(gomega.Satisfy(apierrors.IsNotFound))
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.ExtraConfig.Inline = nil })
+	l.untilSteady("demo")
+	l.Expect(peers()).To(gomega.ContainElements(kept, added))
+}
+
+func TestRemovedClientCAEndsWithoutTheRestOfTheEdit(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	cluster := plain("demo", 1)
+	l := startSecured(t, cluster)
+	cluster.Spec.TLS.ClientAuth = verified
+	l.Add(cluster)
+	l.untilSteady("demo")
+	from := l.mark()
+	expectReplaced := func(hold func(*v1beta1.NatsClusterSpec)) {
+		old := l.presenting(l.clients, "a")
+		l.Expect(l.admits("tls", old)).To(gomega.BeTrue())
+		l.change("demo", hold)
+		l.until("demo", "held", func(c *v1beta1.NatsCluster) bool { return c.Status.ObservedGeneration == c.Generation })
+
+		l.clients = newAuthority(t)
+		l.replaceSecret("clients", pair(t, l.clients, "a", time.Hour))
+		l.poke("demo")
+
+		l.Eventually(func() bool { return l.admits("tls", old) }).Should(gomega.BeFalse())
+		l.Expect(l.admits("tls", l.presenting(l.clients, "a"))).To(gomega.BeTrue())
+	}
+
+	expectReplaced(blockSpec)
+	expectReplaced(func(s *v1beta1.NatsClusterSpec) {
+		s.ExtraConfig.Inline = nil
+		s.Rollout.Paused = new(true)
+		withMemory("300Mi")(s)
+	})
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Rollout.Paused = nil })
+	l.untilSteady("demo")
+	l.Expect(l.admits("tls", l.presenting(l.clients, "a"))).To(gomega.BeTrue())
+}
+
+func TestRemovedLeafRemoteIsClosedWithoutTheRestOfTheEdit(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	l := startLinked(t)
+	cluster := plain("demo", 1)
+	cluster.Spec.Leafnodes = &v1beta1.AdvertisedListener{}
+	cluster.Spec.StaticAuth = l.staticAuth(`users: [` + userNamed("edge", "") + `]`)
+	edge, hub := l.edgeOf(l.Namespace)
+	hub.Spec.Password.Username = "edge"
+	hub.Spec.Password.SecretKeyRef.Name = "logins"
+	hub.Spec.Password.SecretKeyRef.Key = "other"
+	l.Add(loginSecret(), cluster, hub.DeepCopy(), edge)
+	l.untilSteady("demo")
+	l.untilSteady("edge")
+	l.Eventually(l.leavesOfDemo).Should(gomega.HaveLen(1))
+	from := l.mark()
+
+	l.delete(hub.DeepCopy())
+	l.Eventually(l.leavesOfDemo).Should(gomega.BeEmpty())
+	l.Add(hub.DeepCopy())
+	l.Eventually(l.leavesOfDemo).Should(gomega.HaveLen(1))
+
+	// Removing the last remote changes the Pod.
+	l.change("edge", func(s *v1beta1.NatsClusterSpec) {
+		s.LeafRemotes = nil
+		s.Rollout.Paused = new(true)
+	})
+	l.Eventually(l.leavesOfDemo).Should(gomega.BeEmpty())
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+
+	l.change("edge", func(s *v1beta1.NatsClusterSpec) { s.Rollout.Paused = nil })
+	l.untilSteady("edge")
 }

@@ -47,7 +47,9 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 	// These run however those steps ended, because access is removed, certificates expire and Nodes vanish while a
 	// cluster is blocked.
 	r.revokeLogins(ctx)
+	r.narrowNetwork(ctx)
 	r.renewCertificates(ctx, out)
+	r.withdrawClientCAs(ctx)
 	r.restartForCredentials(ctx, out)
 	r.reportLostServers(ctx)
 	return out

@@ -64,6 +64,7 @@ type reconciliation struct {
 	rendered       *render.Output        // renderSpec
 	nameConflict   wait.Wait             // syncWorkloads
 	volumesInUse   []wait.Wait           // syncWorkloads
+	syncedNetwork  bool                  // syncWorkloads
 	volumes        storage.Expansion     // expandPVCs
 	monitored      observe.Snapshot      // reloadServers: like snap, but also if the system user is refused
 	changes        reload.Plan           // reloadServers
@@ -362,6 +363,7 @@ func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
 
 	r.nameConflict = applied.Conflict
 	r.volumesInUse = applied.VolumesInUse
+	r.syncedNetwork = applied.Inventory != nil
 	r.noteFailure(outcome.Continue().With(applied.VolumesInUse...).With(applied.Conflict))
 	r.report.Rendered = r.rendered
 	r.report.Workload = plan
@@ -379,6 +381,22 @@ func (r *reconciliation) awaitTakeover(context.Context) outcome.Outcome {
 func (r *reconciliation) renewCertificates(ctx context.Context, end outcome.Outcome) {
 	r.certs = certificates.RenewIfStopped(ctx, r.env, r.snap, r.certs, end)
 	r.report.Rotations = r.certs.Rotations
+}
+
+// withdrawClientCAs stands in for reloadServers if that has not run, or has left a server to the rollout.
+func (r *reconciliation) withdrawClientCAs(ctx context.Context) {
+	r.report.CAReload = certificates.WithdrawClientCAs(ctx, r.env, r.snap, r.certs, r.changes)
+}
+
+// narrowNetwork stands in for syncWorkloads if that has not applied the NetworkPolicy and the Services.
+func (r *reconciliation) narrowNetwork(ctx context.Context) {
+	if r.syncedNetwork {
+		return
+	}
+
+	narrowed, err := isolation.Narrow(ctx, r.env, r.cluster, r.Namespace, r.Mesh)
+	r.report.Narrowed = narrowed
+	r.noteFailure(outcome.Continue().With(step.Fail(r.cluster, err).Waits...))
 }
 
 // restartForCredentials stands in for the rollout if that or the steps are blocked. end is the outcome of the last one.

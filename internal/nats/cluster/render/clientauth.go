@@ -8,6 +8,8 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	kjson "k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -76,7 +78,7 @@ func (p *plan) planClientCAs(bundles map[string][]byte) {
 		if auth.CASecretRef.Name == "" {
 			continue
 		}
-		key := listener + "." + digest.Of(bundles[listener])[:digestLength] + "." + KeyCA
+		key := clientCAKey(listener, bundles[listener])
 		p.files[key] = string(bundles[listener])
 		p.clientCAs[listener] = dirConfig + "/" + key
 	}
@@ -84,6 +86,60 @@ func (p *plan) planClientCAs(bundles map[string][]byte) {
 	for _, kind := range MappedTypes(p.cluster.Spec) {
 		p.sections[MappedVariable+string(kind)] = kind
 	}
+}
+
+func clientCAKey(listener string, bundle []byte) string {
+	return listener + "." + digest.Of(bundle)[:digestLength] + "." + KeyCA
+}
+
+// clientCAsIn returns the listener of each key of a ConfigMap that has client CAs.
+func clientCAsIn(config *corev1.ConfigMap) map[string]string {
+	found := map[string]string{}
+	for key := range config.Data {
+		for _, listener := range ListenerOf {
+			if strings.HasPrefix(key, listener+".") && strings.HasSuffix(key, "."+KeyCA) {
+				found[key] = listener
+			}
+		}
+	}
+	return found
+}
+
+// WithClientCAs returns a live ConfigMap with the client CAs that replace returns, under their present keys. replace
+// returns nil to keep a listener's CAs. The result has its own revision, and is nil if nothing is replaced.
+func WithClientCAs(from *corev1.ConfigMap, replace func(listener string, trusted []byte) []byte) *corev1.ConfigMap {
+	files := map[string]string{}
+	for key, listener := range clientCAsIn(from) {
+		if bundle := replace(listener, []byte(from.Data[key])); bundle != nil {
+			files[key] = string(bundle)
+		}
+	}
+
+	if len(files) == 0 {
+		return nil
+	}
+
+	var settings object
+	if err := kjson.Unmarshal([]byte(from.Data[ConfigKey]), &settings); err != nil || settings == nil {
+		return nil // no server runs such a file
+	}
+
+	revision := digest.Of([]any{settings, files})[:digestLength]
+	settings["server_metadata"] = object{metadataRevision: revision}
+	next := withSettings(from, settings)
+	maps.Copy(next.Data, files)
+	metav1.SetMetaDataAnnotation(&next.ObjectMeta, v1beta1.AnnotationConfigRevision, revision)
+	return next
+}
+
+// HasReplacedClientCAs reports whether the ConfigMap has CAs from WithClientCAs.
+func HasReplacedClientCAs(config *corev1.ConfigMap) bool {
+	for key, listener := range clientCAsIn(config) {
+		if key != clientCAKey(listener, []byte(config.Data[key])) {
+			return true
+		}
+	}
+	return false
 }
 
 // listenerTLSAt returns the tls block of a listener whose certificate is in dir.

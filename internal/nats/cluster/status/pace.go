@@ -27,6 +27,5 @@ func (r Report) paced(poll time.Duration) time.Duration {
 
 // isUrgent reports whether a later poll would delay a revocation, the disruption budget or a report of damage.
 func (r Report) isUrgent() bool {
-	revokes := r.Withdrawal.Open.Blocks() || len(r.Accounts.Pending) > 0
-	return revokes || r.BudgetStale || r.ToleratesLag || r.Damage.Unconfirmed || r.Damage.Unmeasured
+	return r.revokes() || r.BudgetStale || r.ToleratesLag || r.Damage.Unconfirmed || r.Damage.Unmeasured
 }

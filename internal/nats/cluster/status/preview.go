@@ -74,6 +74,8 @@ func previewCredentials(r Report) (steps preview.Steps) {
 	steps.Add(preview.Reload, "changed logins apply, removed users are disconnected, and removed permissions and "+
 		"imports end, even so", r.Accounts.Pending...)
 	steps = append(steps, previewRetention(r.Accounts.Retention)...)
+	steps.Add(preview.Reload, "removed client CAs are no longer trusted, even so", r.CAReload.Pending()...)
+	steps.Add(preview.Update, "removed peers and ports are closed, even so", r.Narrowed...)
 	steps.Add(preview.Restart, "a changed login or certificate applies even so, and cannot be reloaded",
 		r.Credentials.Pending...)
 	for _, w := range r.Credentials.Waits {
@@ -108,6 +110,7 @@ func previewVolumes(volumes storage.Expansion) (steps preview.Steps) {
 func previewRollout(r Report) (steps preview.Steps) {
 	steps.Add(preview.Reload, "no restart is needed"+newRefusals(r), r.Reload.Pending()...)
 	steps.Add(preview.Reload, "the users or accounts change", r.Accounts.Pending...)
+	steps.Add(preview.Reload, "removed client CAs are no longer trusted", r.CAReload.Pending()...)
 	steps = append(steps, previewRetention(r.Accounts.Retention)...)
 	steps.Note(preview.Unknown, wait.Describe(r.Accounts.Problem))
 	steps.Note(preview.Wait, r.Accounts.LockedOut.Cause)

@@ -104,7 +104,11 @@ type Report struct {
 	// Links holds the gateway and leaf node connections, and Resolved the remotes that should be connected.
 	Links    links.Observation
 	Resolved links.Resolved
-	// Withdrawal describes the leaf remotes that have no grant.
+	// Narrowed lists the objects that admit fewer peers although the spec is not applied, as Kind/name.
+	Narrowed []string
+	// CAReload has the servers that reload only to end the trust in a removed client CA.
+	CAReload reload.Plan
+	// Withdrawal describes the leaf remotes that have no grant or were removed.
 	Withdrawal leafrevocation.Result
 	// PodMonitor is the MonitoringReady condition, or nil.
 	PodMonitor *metav1.Condition
@@ -426,11 +430,16 @@ func (r Report) operationsPoll(resync time.Duration, now time.Time) time.Duratio
 	return cmp.Or(resync, step.WhenSettled)
 }
 
+// revokes reports whether a server may still grant access that was removed.
+func (r Report) revokes() bool {
+	return r.Withdrawal.Open.Blocks() || len(r.Accounts.Pending) > 0 || len(r.CAReload.Changes) > 0
+}
+
 // busy reports whether an operation is expected to advance within seconds.
 func (r Report) busy(now time.Time) bool {
 	recent := func(since metav1.Time) bool { return now.Sub(since.Time) < fastPollWindow }
 	switch {
-	case r.Withdrawal.Open.Blocks() || len(r.Accounts.Pending) > 0:
+	case r.revokes():
 		return true
 	case r.Removal != nil:
 		active := observe.ActiveRemoval(r.Removal.Journal)

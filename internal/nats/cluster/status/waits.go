@@ -55,7 +55,8 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 	if rejection.Gate == step.GateResumed {
 		rejection = wait.Wait{}
 	}
-	reloads := append(r.Accounts.Waits(r.snapshot()), r.Reload.Wait(r.Cluster.Namespace))
+	reloads := append(r.Accounts.Waits(r.snapshot()), r.Reload.Wait(r.Cluster.Namespace),
+		r.CAReload.Wait(r.Cluster.Namespace))
 	reloads = append(reloads, r.Credentials.Waits...)
 
 	waits := slices.Concat(changes, damageWaits(r, next.Repair),

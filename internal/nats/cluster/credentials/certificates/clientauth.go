@@ -19,6 +19,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
+// controllerName is the common name of the controller's client certificate.
+const controllerName = "nats-cluster-controller"
+
 // readClientCAs sets result.ClientCAs. It takes only certificates from a Secret, because they go into ConfigMaps.
 func (c copier) readClientCAs(ctx context.Context, result *Result) error {
 	cluster := c.snap.Cluster
@@ -63,7 +66,7 @@ func (r rotation) controller() (map[string][]byte, wait.Wait) {
 	}
 
 	template := &x509.Certificate{
-		Subject:     pkix.Name{CommonName: "nats-cluster-controller"},
+		Subject:     pkix.Name{CommonName: controllerName},
 		NotBefore:   r.now.Add(-backdated),
 		NotAfter:    time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC), // RFC 5280, section 4.1.2.5
 		KeyUsage:    x509.KeyUsageDigitalSignature,

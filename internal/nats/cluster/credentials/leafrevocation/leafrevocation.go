@@ -1,4 +1,5 @@
-// Package leafrevocation closes the leaf node connections whose NatsReferenceGrant was withdrawn.
+// Package leafrevocation closes the leaf node connections whose NatsReferenceGrant was withdrawn. On servers with a
+// system user, it also closes those that were removed from the spec, or whose NatsConnection was deleted.
 //
 // It runs before every other step, and starts from the servers' ConfigMaps instead of the spec. A blocked or invalid
 // spec, a paused rollout and a closed gate therefore do not delay it. It deletes the copied credentials, removes the
@@ -87,7 +88,6 @@ func (s Step) Run(ctx context.Context, now time.Time) (Result, error) {
 		return Result{}, errors.New("cannot list the servers' objects")
 	}
 
-	withdrawn := func(connection client.ObjectKey) bool { return s.refusal(ctx, connection) != "" }
 	var errs []error
 	usesSecret := len(s.Cluster.Spec.LeafRemotes) > 0 ||
 		slices.Contains(s.Cluster.Status.Inventory, "Secret/"+render.LeafSecretName(s.Cluster))
@@ -99,6 +99,9 @@ func (s Step) Run(ctx context.Context, now time.Time) (Result, error) {
 	for _, server := range servers {
 		if server.ConfigMap == nil {
 			continue
+		}
+		withdrawn := func(connection client.ObjectKey) bool {
+			return s.refusal(ctx, connection) != "" || s.isRemoved(ctx, server, connection)
 		}
 		if err := s.removeRemotes(ctx, server, withdrawn, now); err != nil {
 			errs = append(errs, err)
@@ -139,12 +142,29 @@ func (s Step) refusal(ctx context.Context, connection client.ObjectKey) string {
 	return grants.Refusal(from, to)
 }
 
+// isRemoved reports whether a remote of a server that can be reloaded has left the spec, or lost its NatsConnection.
+// Any other server is left to the rollout, whose gates protect its streams.
+func (s Step) isRemoved(ctx context.Context, server observe.Server, connection client.ObjectKey) bool {
+	if !reload.HasSystemUser(s.Cluster, server) {
+		return false
+	}
+
+	inSpec := slices.ContainsFunc(s.Cluster.Spec.LeafRemotes, func(remote v1beta1.LeafRemote) bool {
+		return s.connectionOf(remote) == connection
+	})
+	return !inSpec || apierrors.IsNotFound(s.Applier.Client.Get(ctx, connection, &natsv1beta1.NatsConnection{}))
+}
+
+func (s Step) connectionOf(remote v1beta1.LeafRemote) client.ObjectKey {
+	ref := remote.ConnectionRef
+	return client.ObjectKey{Namespace: ref.NamespaceFrom(s.Cluster.Namespace), Name: ref.Name}
+}
+
 // deniedInSpec returns the entries of spec.leafRemotes that no grant admits.
 func (s Step) deniedInSpec(ctx context.Context) []render.LeafRemote {
 	var denied []render.LeafRemote
 	for _, remote := range s.Cluster.Spec.LeafRemotes {
-		ref := remote.ConnectionRef
-		key := client.ObjectKey{Namespace: ref.NamespaceFrom(s.Cluster.Namespace), Name: ref.Name}
+		key := s.connectionOf(remote)
 		if why := s.refusal(ctx, key); why != "" {
 			denied = append(denied, render.LeafRemote{Connection: key, Denied: why})
 		}
@@ -208,7 +228,8 @@ func (s Step) removeRemotes(
 
 	config.Annotations[v1beta1.AnnotationConfigRevision] = next.Annotations[v1beta1.AnnotationConfigRevision]
 	s.Events.Action(s.Cluster, config, "RemoteWithdrawn", "Apply",
-		fmt.Sprintf("Removed leaf remote %s from ConfigMap %s, because it has no grant", msgfmt.Names(removed), config.Name))
+		fmt.Sprintf("Removed leaf remote %s from ConfigMap %s, because it has no grant or was removed",
+			msgfmt.Names(removed), config.Name))
 	return nil
 }
 
