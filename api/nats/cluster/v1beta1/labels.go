@@ -133,7 +133,7 @@ const (
 	AnnotationWithdrawn = "cluster.nats.mikluko.io/withdrawn-remotes"
 	// AnnotationPreloads is the hash of the account JWTs that a Pod preloads.
 	AnnotationPreloads = "cluster.nats.mikluko.io/preloads"
-	// AnnotationAuthCallout describes on a Pod the auth callout that its server started with. It contains no secrets.
+	// AnnotationAuthCallout describes on a Pod the auth callout and anonymous user of its server. It has no secrets.
 	AnnotationAuthCallout = "cluster.nats.mikluko.io/auth-callout"
 	// AnnotationStaticAuth is the hash of the parts of spec.staticAuth that a Pod's server reads only at startup.
 	AnnotationStaticAuth = "cluster.nats.mikluko.io/static-auth"
