@@ -72,7 +72,8 @@ func TestRemovedAccountLosesAccessAndKeepsItsStreams(t *testing.T) {
 	l := start(t)
 	shop := `{name: shop, users: [` + userNamed("shop", "") + `]`
 	l.startWithAuth(`accounts: [` + shop + `, exports: [{type: Stream, subject: "events.>"}]},
-  {name: team, jetstream: {}, users: [` + appUser + `], imports: [{account: shop, type: Stream, subject: "events.>"}]}]`)
+  {name: team, jetstream: {}, users: [` + appUser + `],
+   imports: [{account: shop, type: Stream, subject: "events.>"}]}]`)
 	fill(t, l.appURL("demo-0", oldPassword), 1)
 	publisher := l.mustLogin(asUser("shop"))
 	member := l.mustLogin(nats.UserInfo("app", oldPassword))

@@ -17,8 +17,8 @@ import (
 // the servers may lack the logins that come with it. A removed gateway stays open, because the JetStream quorum may
 // depend on it.
 
-// NarrowedPolicy returns the cluster's NetworkPolicy with the live rules, but only for the ports and peers that the spec
-// also admits. It returns nil if that removes nothing.
+// NarrowedPolicy returns the cluster's NetworkPolicy with the live rules, but only for the ports and peers that the
+// spec also admits. It returns nil if that removes nothing.
 func NarrowedPolicy(
 	cluster *v1beta1.NatsCluster, live []networkingv1.NetworkPolicyIngressRule, controllerNamespace string, mesh Mesh,
 ) *networkingv1.NetworkPolicy {
@@ -116,7 +116,8 @@ func peerIncludes(wide, narrow networkingv1.NetworkPolicyPeer) bool {
 func blockIncludes(wide, narrow networkingv1.IPBlock) bool {
 	return rangeIncludes(wide.CIDR, narrow.CIDR) && lists.All(wide.Except, func(except string) bool {
 		overlaps := rangeIncludes(narrow.CIDR, except) || rangeIncludes(except, narrow.CIDR)
-		return !overlaps || slices.ContainsFunc(narrow.Except, func(other string) bool { return rangeIncludes(other, except) })
+		isExcepted := slices.ContainsFunc(narrow.Except, func(other string) bool { return rangeIncludes(other, except) })
+		return !overlaps || isExcepted
 	})
 }
 

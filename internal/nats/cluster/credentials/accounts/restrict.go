@@ -197,5 +197,5 @@ func isAmong(from v1beta1.StaticImport, imports []v1beta1.StaticImport) bool {
 
 func hasValidImports(auth *v1beta1.StaticAuth) bool {
 	all := indexAccounts(auth)
-	return lists.All(auth.Accounts, func(account v1beta1.StaticAccount) bool { return all.validateImports(account) == nil })
+	return lists.All(auth.Accounts, func(a v1beta1.StaticAccount) bool { return all.validateImports(a) == nil })
 }

@@ -194,7 +194,8 @@ func TestRun(t *testing.T) {
 		}
 
 		result, out := Run(t.Context(), env, snap)
-		if w := step.First(append(out.Waits, result.Retention)...); w.Gate.Reason != c.reason || len(result.Pending) > 0 != c.reloads {
+		w := step.First(append(out.Waits, result.Retention)...)
+		if w.Gate.Reason != c.reason || len(result.Pending) > 0 != c.reloads {
 			t.Errorf("%s: got %q (%s) and reloads %v, want %q and %t",
 				name, w.Gate.Reason, w.Cause, result.Pending, c.reason, c.reloads)
 		}
