@@ -23,13 +23,14 @@ func fillOptionalStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Cond
 		conditions = append(conditions, connected)
 	}
 
-	if len(r.Cluster.Spec.LeafRemotes) > 0 || r.Withdrawal.Open.Blocks() {
+	lostGrant := r.Withdrawal.Open.Gate.Reason == v1beta1.ReasonReferenceNotPermitted
+	if len(r.Cluster.Spec.LeafRemotes) > 0 || lostGrant {
 		remotes := r.Resolved.Remotes
 		if remotes == nil { // the reconcile stopped before it resolved them
 			remotes = r.Withdrawal.Denied
 		}
 		next.LeafRemotes, connected = r.Links.LeafStatus(remotes, render.Size(r.Cluster))
-		if r.Withdrawal.Open.Blocks() {
+		if lostGrant {
 			connected = condition(connected.Type, metav1.ConditionFalse, v1beta1.ReasonReferenceNotPermitted,
 				wait.Message(wait.Of(next.Waits, opWithdrawal)))
 		}

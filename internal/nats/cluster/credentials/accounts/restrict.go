@@ -38,7 +38,7 @@ func (r restriction) apply(applied *v1beta1.StaticAuth) *v1beta1.StaticAuth {
 		account := &out.Accounts[i]
 		next, stays := accounts[account.Name]
 		account.Users = r.keepUsers(out, account.Users, next.Users)
-		if !stays && string(account.Name) != system {
+		if !stays && len(account.Users) == 0 && string(account.Name) != system {
 			account.MaxConnections = noConnections
 		}
 	}

@@ -277,11 +277,28 @@ func (s Step) closeConnections(ctx context.Context, servers, marked observe.Serv
 
 		restart := wait.Do("To close it anyway, delete the Pod", wait.Kubectl("delete", plan.blocked.Pod)...)
 		w = gateRestart.Closed("A withdrawn remote is still connected: " + why).With(restart.Discarding(plan.lost...))
+	case len(open) > 0 && !s.lostGrant(ctx, plan.open): // an ordinary edit raises no alarm
+		var reloads reload.Plan
+		for _, name := range open {
+			reloads.Changes = append(reloads.Changes, reload.Change{Server: name, Need: reload.Confirm})
+		}
+		w = reloads.Wait(s.Cluster.Namespace)
 	case len(open) > 0:
 		w = gateClosed.Closedf("Closing the connections of %s to a withdrawn remote.", msgfmt.Names(open)).On(open...).
 			With(wait.InspectPod(s.Cluster.Namespace, render.PodName(open[0])))
 	}
 	return w, errors.Join(errs...)
+}
+
+// lostGrant reports whether one of the remotes in the servers' marks has no grant.
+func (s Step) lostGrant(ctx context.Context, servers observe.Servers) bool {
+	return slices.ContainsFunc(servers, func(server observe.Server) bool {
+		_, remotes := parseMark(server.ConfigMap)
+		return slices.ContainsFunc(remotes, func(remote string) bool {
+			namespace, name, _ := strings.Cut(remote, "/")
+			return s.refusal(ctx, client.ObjectKey{Namespace: namespace, Name: name}) != ""
+		})
+	})
 }
 
 // restart is no transaction, because a revocation must not wait for an observation that the remote can delay.

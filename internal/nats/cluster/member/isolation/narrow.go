@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
@@ -28,14 +29,14 @@ func Narrow(
 		}
 	}
 
-	live := &networkingv1.NetworkPolicy{}
-	if err := env.Client.Get(ctx, client.ObjectKeyFromObject(cluster), live); client.IgnoreNotFound(err) != nil {
-		errs = append(errs, fmt.Errorf("reading NetworkPolicy %s: %w", cluster.Name, err))
+	if env.DryRun {
+		ctx = preview.Optional(ctx) // the reason for the block is known without these reads
 	}
-	if hasPolicy(cluster) && metav1.IsControlledBy(live, cluster) {
-		if policy := render.NarrowedPolicy(cluster, live.Spec.Ingress, controllerNamespace, mesh); policy != nil {
-			change("NetworkPolicy", policy, func() error { return env.Apply(ctx, cluster, policy) })
-		}
+
+	policy, err := narrowedPolicy(ctx, env, cluster, controllerNamespace, mesh)
+	errs = append(errs, client.IgnoreNotFound(err))
+	if policy != nil {
+		change("NetworkPolicy", policy, func() error { return env.Apply(ctx, cluster, policy) })
 	}
 
 	var services corev1.ServiceList
@@ -55,5 +56,37 @@ func Narrow(
 			change("Service", service, func() error { return env.Apply(ctx, cluster, narrowed) })
 		}
 	}
+
+	if env.DryRun {
+		return changed, nil
+	}
 	return changed, errors.Join(errs...)
+}
+
+// narrowedPolicy returns the next NetworkPolicy, or nil to keep it. A preview does not know which peers the
+// installation adds, so it compares with the policy of the stored spec.
+func narrowedPolicy(
+	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, controllerNamespace string, mesh render.Mesh,
+) (*networkingv1.NetworkPolicy, error) {
+	live := &networkingv1.NetworkPolicy{}
+	if err := env.Client.Get(ctx, client.ObjectKeyFromObject(cluster), live); err != nil {
+		return nil, fmt.Errorf("reading NetworkPolicy %s: %w", cluster.Name, err)
+	}
+	if !hasPolicy(cluster) || !metav1.IsControlledBy(live, cluster) {
+		return nil, nil
+	}
+	if !env.DryRun {
+		return render.NarrowedPolicy(cluster, live.Spec.Ingress, controllerNamespace, mesh), nil
+	}
+
+	stored := &v1beta1.NatsCluster{}
+	if err := env.Client.Get(ctx, client.ObjectKeyFromObject(cluster), stored); err != nil {
+		return nil, fmt.Errorf("reading NatsCluster %s: %w", cluster.Name, err)
+	}
+	for _, object := range render.Network(stored) {
+		if policy, isPolicy := object.(*networkingv1.NetworkPolicy); isPolicy {
+			return render.NarrowedPolicy(cluster, policy.Spec.Ingress, "", ""), nil
+		}
+	}
+	return nil, nil
 }
