@@ -26,7 +26,8 @@ func (a *app) recoverCommand() *cobra.Command {
 ID. Then restore the identities, apply the servers and their resources, and restore the data. The schedules and your
 applications are applied last. It needs permission to apply the manifests, and to read and create Secrets.
 
-If it is interrupted, run it again. Exits with 2 if anything is not restored.`,
+If it is interrupted, run it again. Exits with 2 if anything is not restored, including a declared stream or bucket
+that no schedule excludes by name.`,
 		Example: "  kubectl holdfast recover -k clusters/production",
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, _ []string) error {
 			manifests, err := a.readManifests(files)

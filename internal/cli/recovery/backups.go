@@ -198,8 +198,8 @@ func (r *Recovery) isUndeclaredBucket(f *folder, item task.Item) bool {
 	schedule := f.schedule
 	isTenant := cmp.Or(sources.NamespaceOf(item, schedule.Spec.Sources), schedule.Namespace) != schedule.Namespace
 	declares := func(m *unstructured.Unstructured) bool {
-		declared, _ := declaredItem(m)
-		return declared.Kind == task.Bucket && declared.Name == item.Name && m.GetNamespace() == schedule.Namespace
+		declared, _ := declaredData(m)
+		return declared.kind == task.Bucket && declared.name == item.Name && m.GetNamespace() == schedule.Namespace
 	}
 	isBucket := item.Kind == task.Bucket && item.Name != task.Any
 	return isBucket && isTenant && !slices.ContainsFunc(r.Manifests, declares)
@@ -232,14 +232,18 @@ func (r *Recovery) inspect(ctx context.Context, f *folder) error {
 		return err
 	}
 
-	var contents corev1.Secret
-	key := client.ObjectKey{Namespace: dryRun.Namespace, Name: status.ContentsSecretRef.Name}
-	if err := r.Session.Get(ctx, key, &contents); err != nil {
-		return err
-	}
-
-	f.found, err = task.Decode[task.Result](ctx, contents.Data[jobs.TaskKey])
+	f.found, err = r.readContents(ctx, dryRun)
 	return err
+}
+
+// readContents returns the copies that a restore has found.
+func (r *Recovery) readContents(ctx context.Context, restore *v1alpha1.HoldfastRestore) (task.Result, error) {
+	var contents corev1.Secret
+	key := client.ObjectKey{Namespace: restore.Namespace, Name: restore.Status.ContentsSecretRef.Name}
+	if err := r.Session.Get(ctx, key, &contents); err != nil {
+		return task.Result{}, err
+	}
+	return task.Decode[task.Result](ctx, contents.Data[jobs.TaskKey])
 }
 
 // restore restores the data of one folder. It names the HoldfastRestore after the copies, so that another attempt

@@ -48,8 +48,8 @@ type Recovery struct {
 	identities, secrets []corev1.Secret
 	// problems has what the resources and the restored items lack after the restore.
 	problems []string
-	// withoutCopy is the number of declared streams and buckets for which no data is restored.
-	withoutCopy int
+	// coverage has what the backups restore, and what their schedules select.
+	coverage coverage
 }
 
 func refuse(format string, args ...any) error {
@@ -84,14 +84,9 @@ func (r *Recovery) Run(ctx context.Context) error {
 		}
 	}
 	if len(r.problems) > 0 {
-		return refuse("the data is restored, but the recovery is not complete. See the lines that start with Missing")
+		return refuse("the backups are restored, but the recovery is not complete. See the lines that start with Missing")
 	}
 
-	if r.withoutCopy > 0 {
-		r.Printer.Field(view.Yellow, "Done", fmt.Sprintf("The backups are restored, but no data was restored for %d of "+
-			"the declared streams and buckets. See the lines that start with No copy.", r.withoutCopy))
-		return nil
-	}
 	r.Printer.Field(view.Green, "Done", "The recovery is complete. The status command shows what remains.")
 	return nil
 }

@@ -23,9 +23,9 @@ func (r *Recovery) applyStreams(ctx context.Context) error {
 	return r.apply(ctx, streams)
 }
 
-// checkResult records each resource that is not Ready or does not use its restored credentials. The permissions of
-// keys and users, and the declared settings, return only through their resources. The recovery then goes on, so that
-// one broken resource does not keep all applications down.
+// checkResult records each resource that is not Ready, lacks its data, or does not use its restored credentials. The
+// permissions of keys and users, and the declared settings, return only through their resources. The recovery then goes
+// on, so that one broken resource does not keep all applications down.
 func (r *Recovery) checkResult(ctx context.Context) error {
 	deadline := time.Now().Add(reclaimTimeout)
 	var unready []string
@@ -38,7 +38,7 @@ func (r *Recovery) checkResult(ctx context.Context) error {
 	}
 
 	differences, err := identities.Compare(ctx, r.Session, r.identities)
-	r.problems = slices.Concat(r.problems, unready, differences)
+	r.problems = slices.Concat(r.problems, r.findUnrestored(ctx), unready, differences)
 	for _, problem := range r.problems {
 		r.Printer.Field(view.Red, "Missing", problem)
 	}

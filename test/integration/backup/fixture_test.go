@@ -4,6 +4,8 @@ package backup
 
 import (
 	"fmt"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -184,9 +186,20 @@ func (f *fixture) bucket(name string) realgarage.Bucket {
 	return realgarage.Bucket{Name: name, AccessKey: f.vault.AccessKey, SecretKey: f.vault.SecretKey}
 }
 
-func (f *fixture) jetStream() jetstream.JetStream {
+// garageCLI runs a command of the garage program against the server.
+func (f *fixture) garageCLI(args ...string) {
+	f.Helper()
+	config := filepath.Join(filepath.Dir(f.garage.Log()), "garage.toml")
+	command := exec.CommandContext(f.Context(), f.garage.Program.Path, append([]string{"-c", config}, args...)...)
+	output, err := command.CombinedOutput()
+	f.Expect(err).To(gomega.Succeed(), "%s", output)
+}
+
+func (f *fixture) jetStream() jetstream.JetStream { return f.jetStreamOf("app") }
+
+func (f *fixture) jetStreamOf(user string) jetstream.JetStream {
 	var secret corev1.Secret
-	f.Get("app-creds", &secret)
+	f.Get(user+"-creds", &secret)
 	conn := must.Return(nats.Connect(f.nats.Client, nats.UserCredentialBytes(secret.Data["user.creds"])))(f)
 	f.Cleanup(conn.Close)
 	return must.Return(jetstream.New(conn, jetstream.WithDefaultTimeout(wait)))(f)

@@ -38,16 +38,20 @@ func (f *fixture) manifests(objects ...string) string {
 	return file
 }
 
+func (f *fixture) pluginAsAdministrator() func(line string, code int, parts ...string) {
+	all := []string{"*"}
+	return f.pluginWith(&rbacv1.ClusterRole{
+		ObjectMeta: metav1.ObjectMeta{Name: "recover-" + f.home},
+		Rules:      []rbacv1.PolicyRule{{APIGroups: all, Resources: all, Verbs: all}},
+	})
+}
+
 // The e2e drill replaces the Kubernetes cluster. This test has the cases in which a recovery must hold back.
 func TestRecover(t *testing.T) {
 	tier.FullOnly(t)
 	f := start(t)
 	ctx := t.Context()
-	all := []string{"*"}
-	expect := f.pluginWith(&rbacv1.ClusterRole{
-		ObjectMeta: metav1.ObjectMeta{Name: "recover"},
-		Rules:      []rbacv1.PolicyRule{{APIGroups: all, Resources: all, Verbs: all}},
-	})
+	expect := f.pluginAsAdministrator()
 	const cluster = "clusterRef: {name: demo}"
 	f.CreateSecret("password", map[string]string{"password": "secret"})
 	destination := strings.Replace(f.destination(f.home), "{", "{encryption: {secretRef: {name: password}}, ", 1)
@@ -119,7 +123,7 @@ func TestRecover(t *testing.T) {
 	expect(command+" <<< old", cli.ExitNo, "demo/photos 1 of 1", "Missing demo/photos: a Garage administrator must",
 		"Applying the schedules")
 	f.Expect(must.Return(f.admin.GetBucketByAlias(ctx, "photos"))(f).Website.Enabled).To(gomega.BeFalse())
-	expect(command+" --previous-cluster old", 0, "has done this", "no data was restored for 1 of")
+	expect(command+" --previous-cluster old", cli.ExitNo, "has done this", "Missing GarageBucket "+f.home+"/unsaved")
 	f.await(f.home, backup, "once", v1alpha1.ReasonSkipped)
 
 	t.Log("After the schedule's first backup, another attempt neither restores it nor forgets the previous cluster.")
@@ -128,10 +132,57 @@ func TestRecover(t *testing.T) {
 	f.Must(f.bucket("photos").Put(ctx, f.garage, "a", []byte("new")))
 	again := command + " --previous-cluster old --overwrite demo/photos"
 	expect(again, cli.ExitNo, "already backs up", "--skip "+f.home+"/nightly")
-	expect(again+" --skip "+f.home+"/nightly", 0, "from Kubernetes cluster old")
+	expect(again+" --skip "+f.home+"/nightly", cli.ExitNo, "from Kubernetes cluster old", "/unsaved: No data")
 	f.Expect(f.bucket("photos").Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("new"))
 	f.expectChoiceOfIdentities(expect, command)
 	f.expectIdentitiesWithoutData()
+}
+
+// Two accounts each have a stream ORDERS, and the schedule covers only the first. The logins app and limited both
+// belong to that one.
+func TestRecoverTellsAccountsApart(t *testing.T) {
+	tier.FullOnly(t)
+	f := start(t)
+	ctx := t.Context()
+	expect := f.pluginAsAdministrator()
+	f.create(f.home, "NatsAccount", "billing", "operatorRef: {name: demo}, limits: {jetstream: {diskStorage: 10Mi}}")
+	f.create(f.home, "NatsUser", "billing", "accountRef: {kind: NatsAccount, name: billing}")
+	f.create(f.home, "NatsConnection", "billing", "servers: [%q], credentials: {secretKeyRef: {name: billing-creds}}",
+		f.nats.Client)
+	const saved = "name: ORDERS, subjects: [orders], connectionRef: {name: limited}"
+	const forgotten = "name: ORDERS, subjects: [orders], connectionRef: {name: billing}"
+	users := map[string]string{"saved": "app", "forgotten": "billing"}
+	f.create(f.home, "NatsStream", "saved", saved)
+	f.create(f.home, "NatsStream", "forgotten", forgotten)
+	for name, user := range users {
+		f.await(f.home, "NatsStream", name, "True")
+		must.Return(f.jetStreamOf(user).Publish(ctx, "orders", []byte(name)))(f)
+	}
+
+	spec := f.destination(f.home) + ", sources: {nats: [{connectionRef: {name: app}, streams: {exclude: [KV_cache]}}]}"
+	f.create(f.home, schedule, "nightly", "%s", spec)
+	f.kubelet.decide(t, func(work task.Task) fate {
+		copy(work.Clusters, []string{"old"})
+		return run
+	})
+	expect("backup nightly", 0, "app/ORDERS")
+	f.kubelet.decide(t, nil)
+	f.delete(f.home, schedule, "nightly")
+	for name, user := range users {
+		f.delete(f.home, "NatsStream", name)
+		f.Must(f.jetStreamOf(user).DeleteStream(ctx, "ORDERS"))
+	}
+
+	const command = "recover --previous-cluster old -f "
+	nightly := schedule + " nightly " + spec
+	expect(command+f.manifests(nightly, "NatsStream forgotten "+forgotten), cli.ExitNo,
+		"Missing NatsStream "+f.home+"/forgotten: No data was restored for ORDERS in "+f.home+"/billing")
+
+	covered := f.manifests(nightly, "NatsStream saved "+saved, "NatsKeyValue cache connectionRef: {name: limited}")
+	expect(command+covered, 0, "The recovery is complete")
+	expect(command+covered+" --skip "+f.home+"/nightly", 0, "The recovery is complete")
+	f.Expect(must.Return(f.jetStream().Stream(ctx, "ORDERS"))(f).GetMsg(ctx, 1)).
+		To(gomega.HaveField("Data", []byte("saved")))
 }
 
 func (f *fixture) expectIdentitiesWithoutData() {
