@@ -46,6 +46,8 @@ const (
 	ConditionPruned = "Pruned"
 	// ConditionSourcesMatched is False if a source or an include pattern has selected nothing for a backup.
 	ConditionSourcesMatched = "SourcesMatched"
+	// ConditionK2VLeftOut is True if a backup lacks K2V items or excludes them, and Unknown if it could not count them.
+	ConditionK2VLeftOut = "K2VLeftOut"
 	// ConditionLastBackupSucceeded reports the outcome of a schedule's latest finished backup.
 	ConditionLastBackupSucceeded = "LastBackupSucceeded"
 	// ConditionDestinationExternal is False if a schedule's destination would be lost with this Kubernetes cluster.
@@ -98,4 +100,12 @@ const (
 	ReasonNotRestored       = "NotRestored"
 	ReasonNoRoom            = "NoRoom"
 	ReasonJobFailed         = "JobFailed"
+	ReasonDataLeftOut       = "DataLeftOut"
+)
+
+// Reasons of the condition K2VLeftOut.
+const (
+	ReasonItemsFound      = "ItemsFound"
+	ReasonItemsExcluded   = "ItemsExcluded"
+	ReasonItemsNotCounted = "ItemsNotCounted"
 )

@@ -124,6 +124,10 @@ type GarageSource struct {
 	// buckets selects buckets by their global alias. Defaults to all.
 	// +optional
 	Buckets Selection `json:"buckets,omitzero"`
+	// excludeK2V accepts that the backups lack the items of Garage's key-value API (K2V), which they never contain.
+	// Without it, every backup of a cluster that has such items is Partial.
+	// +optional
+	ExcludeK2V bool `json:"excludeK2V,omitempty"`
 }
 
 // Retention keeps the copy of a stream or bucket if either rule keeps it. The last verified copy is always kept, and so

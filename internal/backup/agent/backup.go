@@ -50,6 +50,9 @@ func (a *agent) backup(ctx context.Context) error {
 			) {
 				copied, err := client.Backup(ctx, d, a.slots, item)
 				copied.HasGap = b.PartlyDeleted
+				if b.Unfinished != "" {
+					copied.MarkUnfinished(b.Unfinished)
+				}
 				return &copied, err
 			})
 		}
@@ -98,7 +101,9 @@ func (a *agent) commit(
 	slog.Info("Copied", "item", name, "entries", item.Entries, "bytes", item.Bytes)
 	a.succeed(item.Item)
 	item.Settings = nil
-	if item.IsIncomplete() {
+	if item.Unfinished {
+		err = failure.New(task.NotRestored, "%s", item.Problem)
+	} else if item.IsIncomplete() {
 		err = failure.New(task.SourceFailed, "%s", item.Problem)
 	}
 	return item.Summary, err

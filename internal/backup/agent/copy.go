@@ -18,6 +18,7 @@ func (a *agent) copyIn(ctx context.Context) error {
 	}
 
 	survey, err := c.Run(ctx)
+	a.result.Begun = a.total.Load() > 0
 	if survey != nil {
 		survey.NotKept = c.NotKept(ctx)
 		a.result.Comparison = &survey.Comparison

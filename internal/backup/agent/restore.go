@@ -243,6 +243,7 @@ func (a *agent) readBack(ctx context.Context, s *step) error {
 	if err == nil || failure.Reason(err) == task.Differs {
 		item.Found = &found
 	}
+	item.Restored = s.err == nil && err == nil && found >= item.Entries
 
 	a.succeed(item)
 	switch {
@@ -252,6 +253,8 @@ func (a *agent) readBack(ctx context.Context, s *step) error {
 		return err
 	case found < item.Entries:
 		return failure.New(task.Differs, "the target has %d of the copy's %d entries", found, item.Entries)
+	case s.record.Unfinished:
+		return failure.New(task.Differs, "the copy is incomplete, because it was taken after an unfinished restore or copy")
 	case s.record.IsIncomplete():
 		return failure.New(task.Differs, "the copy is incomplete: %s", item.Problem)
 	}

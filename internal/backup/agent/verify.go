@@ -87,6 +87,8 @@ func (v verifier) verifyCopy(ctx context.Context, c *repository.Copy) error {
 	item, err := v.repo.Record(ctx, c.Item)
 	switch {
 	case err != nil: // an unreadable record gets its verdict below
+	case !item.Unfinished && slices.ContainsFunc(v.Unfinished, item.Covers):
+		return failure.New(task.NotRestored, "a restore or a copy into it has begun during the backup, and has not finished")
 	case item.Kind == task.Bucket:
 		err = v.checkBucket(ctx, c, item, rotation)
 	case item.Kind == task.Secrets:

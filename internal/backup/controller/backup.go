@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
@@ -37,6 +38,8 @@ type backup struct {
 	object     *v1alpha1.HoldfastBackup
 	// of is the schedule that the backup belongs to.
 	of *v1alpha1.HoldfastBackupSchedule
+	// garage has the clusters of the task that is being prepared.
+	garage []garageSource
 }
 
 func (c *Controller) startBackup(s *resource.Session, object *v1alpha1.HoldfastBackup) resource.Handler {
@@ -47,7 +50,11 @@ func (c *Controller) startBackup(s *resource.Session, object *v1alpha1.HoldfastB
 }
 
 func (b *backup) summary() string {
-	return fmt.Sprintf("Run %s is complete and verified (%s).", b.Status.Run, describeTotal(b.Status.Total))
+	message := fmt.Sprintf("Run %s is complete and verified (%s).", b.Status.Run, describeTotal(b.Status.Total))
+	if k2v := meta.FindStatusCondition(b.Status.Conditions, v1alpha1.ConditionK2VLeftOut); k2v != nil {
+		message += " " + k2v.Message
+	}
+	return message
 }
 
 // isSuperseded is true for a scheduled backup, whose schedule reports the failure, and after a later verified backup.
@@ -227,8 +234,7 @@ func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 	if err := b.awaitRemaining(t); err != nil {
 		return err
 	}
-	withoutRules := sources.FitSettings(t)
-	b.WarnOfSettings(withoutRules)
+	b.recordOmissions(ctx, t)
 
 	// Each Job writes a run of its own, so that an interrupted one cannot alter it.
 	b.Status.StartedAt = b.now()
@@ -241,6 +247,7 @@ func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 
 // issueCredentials adds each source to the task, or to those that are unavailable.
 func (b *backup) issueCredentials(ctx context.Context, t *task.Task) (problems []error) {
+	b.garage = nil
 	accounts, natsErr := b.Accounts(ctx, b.of.Spec.Sources.NATS)
 	clusters, garageErr := b.Clusters(ctx, b.of.Spec.Sources.Garage)
 	if err := cmp.Or(natsErr, garageErr); err != nil {
@@ -298,12 +305,16 @@ func (b *backup) addBuckets(
 	}
 	issued, err := cluster.ScheduleKeys(ctx, b.of.UID, buckets)
 	t.Garage = append(t.Garage, issued...)
+	if err == nil {
+		b.garage = append(b.garage, garageSource{Cluster: cluster, excludesK2V: source.ExcludeK2V})
+	}
 	return err
 }
 
 func (b *backup) verify(ctx context.Context) error {
 	percent := int(cmp.Or(b.of.Spec.Verification.SamplePercent, defaultSamplePercent))
-	result, err := b.run(ctx, b.job(task.Verify, func(_ context.Context, t *task.Task) error {
+	result, err := b.run(ctx, b.job(task.Verify, func(ctx context.Context, t *task.Task) error {
+		t.Unfinished = b.findUnfinished(ctx)
 		t.Run = b.Status.Run
 		t.SamplePercent = percent
 		t.Resume = b.Status.Job.Interruptions > 0
@@ -315,6 +326,7 @@ func (b *backup) verify(ctx context.Context) error {
 
 	b.recordItems(result.Items)
 	b.recordFailure(result)
+	b.failIfOmitted()
 	b.Status.Phase = v1alpha1.PhasePruning
 	if b.hasFailure() {
 		b.SetCondition(v1alpha1.ConditionVerified, false, b.Status.Failure.Reason, b.Status.Failure.Message)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
+	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
@@ -78,12 +79,19 @@ func (c *copyIn) step(ctx context.Context) error {
 	}
 	status.Phase = v1alpha1.PhaseRunning
 	status.StartedAt = cmp.Or(status.StartedAt, c.now())
+	before := status.Job
 	result, err := c.run(ctx, jobs.Spec{
 		Operation: task.Copy, Template: spec.Job, Complete: c.addTarget,
 		Destination: v1alpha1.Destination{S3: v1alpha1.S3Destination{S3Bucket: spec.Source}},
 	})
 	if result == nil {
 		return err
+	}
+
+	if outcome := outcomeOfCopy(result); outcome != sources.Unfinished && !spec.DryRun {
+		if err := c.SettleCopyTarget(ctx, before.Name, spec.BucketName, outcome); err != nil {
+			return c.readResultAgain(ctx, before, err)
+		}
 	}
 
 	status.Comparison = convertComparison(result.Comparison)

@@ -210,6 +210,13 @@ func (o *operation) run(ctx context.Context, spec jobs.Spec) (*task.Result, erro
 	return &result, nil
 }
 
+// readResultAgain makes the next reconcile read the result of a Job that has ended once more. It returns the cause.
+func (o *operation) readResultAgain(ctx context.Context, job v1alpha1.JobStatus, cause error) error {
+	_ = o.Revoke(ctx, sources.ExceptNone) // whatever remains is revoked by a later reconcile
+	o.Status.Job = job
+	return cause
+}
+
 // awaitRemaining delays a Job for a while if some of its sources or targets are unavailable.
 func (o *operation) awaitRemaining(t *task.Task) error {
 	if len(t.Unavailable) == 0 {

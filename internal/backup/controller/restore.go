@@ -37,6 +37,8 @@ const reportKeyBytes = 32
 type restore struct {
 	operation
 	object *v1alpha1.HoldfastRestore
+	// fillings has the buckets of the task that is being prepared.
+	fillings []filling
 }
 
 func (c *Controller) startRestore(s *resource.Session, object *v1alpha1.HoldfastRestore) resource.Handler {
@@ -53,7 +55,7 @@ func (r *restore) summary() string {
 		message += " Some copies are from earlier runs: see status.items."
 	}
 	if slices.ContainsFunc(r.Status.Items, func(item v1alpha1.Item) bool { return item.Problem != "" }) {
-		message += " Some buckets lack aliases or permissions that were added by hand: see status.items."
+		message += " Some buckets lack a website, aliases or permissions that no manifest declares: see status.items."
 	}
 	return message
 }
@@ -243,7 +245,20 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 	if result == nil {
 		return err
 	}
-	if result.Failure != nil && result.Failure.Reason == task.WouldOverwrite {
+
+	settlements := settlementsOf(routes, result)
+	isBlocked := result.Failure != nil && result.Failure.Reason == task.WouldOverwrite
+	if !isBlocked {
+		err = r.restoreSettings(ctx, routes, result, found.Runs)
+	}
+	if err == nil {
+		err = r.settle(ctx, before.Name, settlements)
+	}
+	if err != nil {
+		return r.readResultAgain(ctx, before, err)
+	}
+
+	if isBlocked {
 		r.Status.Job.Interruptions = before.Interruptions // the next Job still resumes
 		if result.Begun {
 			r.Status.Job.Interruptions = max(before.Interruptions, 1)
@@ -251,12 +266,6 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 
 		r.block(result.Conflicts)
 		return nil
-	}
-	if err := r.restoreSettings(ctx, routes, result, found.Runs); err != nil {
-		_ = r.Revoke(ctx, sources.ExceptNone) // the Job has ended. Whatever remains is revoked by a later reconcile
-
-		r.Status.Job = before // the next reconcile reads the result again
-		return err
 	}
 	if result.Failure == nil && len(found.Missing) > 0 {
 		result.Failure = &task.Failure{Reason: task.RunNotFound, Message: task.Problems(found.Missing)}
@@ -342,7 +351,12 @@ func (r *restore) addTargets(ctx context.Context, t *task.Task, routes []route) 
 			route.targets[i].Overwrite = overwrite.IsAcknowledged(t.Accepted, item)
 		}
 	}
-	return r.issueCredentials(ctx, t, routes)
+
+	r.fillings = nil
+	if err := r.issueCredentials(ctx, t, routes); err != nil {
+		return err
+	}
+	return r.recordUnfinished(ctx)
 }
 
 // issueCredentials resolves every target before it issues any credential. One that is unavailable delays the others
@@ -396,8 +410,12 @@ func (r *restore) resolve(ctx context.Context, t *task.Task, route route) (func(
 
 	return func() error {
 		issued, err := cluster.JobKeys(ctx, route.source, buckets, true /* write */)
+		if err != nil {
+			return err
+		}
 		t.Garage = append(t.Garage, issued...)
-		return err
+		r.fillings = append(r.fillings, filling{cluster: cluster, buckets: buckets})
+		return nil
 	}, nil
 }
 
@@ -464,7 +482,8 @@ func (r *restore) restoreSettings(ctx context.Context, routes []route, result *t
 				result.Missing = append(result.Missing, item.Failed("it lacks %s", msgfmt.Names(shortfall.Missing)))
 			}
 			if len(shortfall.Withheld) > 0 {
-				item.Problem = "a Garage administrator must bring back " + msgfmt.Names(shortfall.Withheld)
+				item.Problem = "a Garage administrator must bring back, unless it was withdrawn, " +
+					msgfmt.Clauses(shortfall.Withheld)
 			}
 		}
 	}

@@ -56,7 +56,8 @@ var advice = map[string]string{
 	v1alpha1.ReasonTimedOut:          "Raise spec.job.timeout, or check why the Pod is slow or does not start",
 	v1alpha1.ReasonNothingSelected:   "Correct the selectors or names",
 	v1alpha1.ReasonJobFailed:         "Use the same version for the controller and the agent",
-	v1alpha1.ReasonNotRestored:       "Restore it. If it is meant to be empty, exclude it until it has data",
+	v1alpha1.ReasonNotRestored:       "Restore or copy it again. If it is meant to be empty, exclude it until it has data",
+	v1alpha1.ReasonDataLeftOut:       "The objects are backed up. Correct or accept what status.missing names",
 	v1alpha1.ReasonNoRoom:            "Set or raise spec.job.scratchVolume.size",
 	owner.ReasonOwnedByOtherCluster:  "After the loss of a Kubernetes cluster, use the plugin's recover command",
 }

@@ -38,6 +38,8 @@ type Summary struct {
 	// HasGap is true while a stream lacks messages that a server has lost, even if that no longer fails a backup.
 	// For a bucket, it is task.Target.PartlyDeleted.
 	HasGap bool `json:"hasGap,omitempty"`
+	// Unfinished is retention.Copy.Unfinished.
+	Unfinished bool `json:"unfinished,omitempty"`
 	// Suspected is retention.Copy.Suspected.
 	Suspected bool `json:"suspected,omitempty"`
 	// Gaps is retention.Copy.Gaps.
@@ -52,6 +54,12 @@ type Summary struct {
 
 // IsIncomplete reports whether the backup could not read a part of the item. Problem says which.
 func (i Summary) IsIncomplete() bool { return i.Lacks > 0 || i.LacksConsumers }
+
+// MarkUnfinished makes the copy that of a half-restored item, and puts the cause before any other problem.
+func (i *Summary) MarkUnfinished(cause string) {
+	i.Unfinished = true
+	i.Problem = i.Failed("%s", strings.TrimSuffix(cause+"; "+i.Problem, "; ")).Problem
+}
 
 // An Item is the record of a copy.
 type Item struct {
@@ -355,7 +363,8 @@ func (catalog Catalog) History(folder string) (history []retention.Copy) {
 			state.Verified = c.IsVerified()
 			state.Damaged = c.IsDamaged()
 			state.WasVerified = len(c.Notes(Verified)) > 0
-			state.Partial = c.IsIncomplete() || c.HasGap
+			state.Partial = c.IsIncomplete() || c.HasGap || c.Unfinished
+			state.Unfinished = c.Unfinished
 			state.Suspected = c.Suspected
 			state.Weight = c.Weight
 			state.Gaps = c.Gaps

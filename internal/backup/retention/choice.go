@@ -12,7 +12,7 @@ const suspectShrinkage = 2
 
 // Choose returns the run with the verified copy to restore, or "". doubt is why the user must confirm that choice, and
 // vanished is true if the item no longer existed in the latest run and nothing else is in doubt. own is the UID of the
-// restore's schedule, if it names one.
+// restore's schedule, if it names one. An unfinished copy is chosen only if there is no other.
 func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, vanished bool) {
 	copies = newestFirst(copies)
 	vanished = len(copies) > 0 && copies[0].Absent
@@ -24,6 +24,10 @@ func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, v
 		return "", "", false
 	}
 
+	if finished := onlyFinished(verified); len(finished) > 0 {
+		verified = finished
+	}
+
 	chosen := verified[0]
 	earlier, why := beforeLoss(verified, vanished)
 	switch choice {
@@ -33,19 +37,32 @@ func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, v
 		return verified[earlier].Run, "", false
 	}
 
-	doubts := []string{why, checkWriter(verified, own)}
-	if copies[0].Damaged {
-		doubts = append(doubts, "its newer copy in "+copies[0].Run+" is damaged, but may have more")
-	} else if copies[0].Partial && !copies[0].Verified {
-		doubts = append(doubts, "its newer copy in "+copies[0].Run+" is incomplete, but may have more")
-	}
-
+	doubts := []string{why, checkWriter(verified, own), checkNewest(copies, chosen)}
 	doubts = slices.DeleteFunc(doubts, func(doubt string) bool { return doubt == "" })
 	doubt = strings.Join(doubts, ", and ")
 	if vanished && doubt == "" {
 		return chosen.Run, "run " + copies[0].Run + " no longer has it", true
 	}
 	return chosen.Run, doubt, false
+}
+
+// checkNewest doubts the chosen copy if it is unfinished, or if a newer one that was passed over may have more.
+func checkNewest(newestFirst []Copy, chosen Copy) string {
+	if chosen.Unfinished {
+		return "all of its verified copies were taken after an unfinished restore or copy"
+	}
+	if newest := newestFirst[0]; newest.Unfinished && newest.Weight > chosen.Weight { // clients have used it since
+		return "its newer copy in " + newest.Run + " was taken after an unfinished restore or copy, but has more entries"
+	}
+
+	newest := onlyFinished(newestFirst)[0]
+	if newest.Damaged {
+		return "its newer copy in " + newest.Run + " is damaged, but may have more"
+	}
+	if newest.Partial && !newest.Verified {
+		return "its newer copy in " + newest.Run + " is incomplete, but may have more"
+	}
+	return ""
 }
 
 // beforeLoss returns the index of the last copy from before the latest loss, and the sign of that loss. The schedule

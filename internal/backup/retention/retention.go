@@ -24,6 +24,8 @@ type Copy struct {
 	Absent bool
 	// Partial means that the copy lacks entries that could not be read, and Damaged that it has failed verification.
 	Partial, Damaged bool
+	// Unfinished means that a restore or a copy into the item had not finished. Such a copy is also Partial.
+	Unfinished bool
 	// Suspected means that the stream's replicas differed, so that the copy may lack messages of an earlier one.
 	Suspected bool
 	// WasVerified is true if the copy has ever passed a verification. One damaged file leaves the rest of it usable.
@@ -60,10 +62,15 @@ func onlyVerified(copies []Copy) []Copy {
 	return slices.DeleteFunc(slices.Clone(copies), func(c Copy) bool { return !c.Verified })
 }
 
+func onlyFinished(copies []Copy) []Copy {
+	return slices.DeleteFunc(slices.Clone(copies), func(c Copy) bool { return c.Unfinished })
+}
+
 // Expired returns the runs whose copies can be pruned, oldest first, and the reason for each expired copy that stays.
 // Besides what the policy keeps, these always remain:
 //
 //   - the newest verified copy, and every copy after it
+//   - the copies that the policy would keep if there were no unfinished ones
 //   - pinned copies
 //   - the copies of another writer that are not adopted, which do not count for the policy either
 func Expired(copies []Copy, policy task.Retention, now time.Time) (expired []string, held map[string]string) {
@@ -85,6 +92,7 @@ func Expired(copies []Copy, policy task.Retention, now time.Time) (expired []str
 		})
 		group = withoutEndedAbsences(group)
 		keep(kept, group, policy, now)
+		hold(reasons, onlyFinished(group), max(policy.KeepLast, 1))
 		hold(reasons, group, max(policy.KeepLast, 1))
 	}
 
@@ -119,15 +127,23 @@ func withoutEndedAbsences(newestFirst []Copy) []Copy {
 
 // keep applies the policy without checking which schedule wrote the copies.
 func keep(kept map[string]bool, newestFirst []Copy, policy task.Retention, now time.Time) {
-	newer := 0
+	var verified, finished int
 	for _, c := range newestFirst {
+		newer := finished
+		if c.Unfinished { // it pushes out only other unfinished copies
+			newer = verified
+		}
+
 		isCounted := (c.Verified || c.WasVerified) && newer < policy.KeepLast
 		isRecent := policy.KeepFor > 0 && now.Sub(c.Started) <= policy.KeepFor
 		if newer == 0 || isCounted || isRecent || c.Pinned {
 			kept[c.Run] = true
 		}
 		if c.Verified {
-			newer++
+			verified++
+		}
+		if c.Verified && !c.Unfinished {
+			finished++
 		}
 	}
 }

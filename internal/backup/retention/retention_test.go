@@ -19,15 +19,16 @@ var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 // daily returns one copy per word, in the runs a, b, c and so on. The last started now. A word is a weight, or "-" for
 // an absent item. The suffix "?" marks an unverified copy, "!" a pinned one, "~" a partial one, "^" a released one, "x"
 // a damaged one, and "*" one of another writer, which differs for each number of asterisks. "v" marks one that was
-// verified earlier, "s" one of a suspected stream, and each "_" is a gap.
+// verified earlier, "s" one of a suspected stream, "u" an unfinished one, and each "_" is a gap.
 func daily(words string) (copies []Copy) {
 	all := strings.Fields(words)
 	for i, word := range all {
 		has := func(mark string) bool { return strings.Contains(word, mark) }
-		weight, _ := strconv.ParseInt(strings.TrimRight(word, "?!~^*xvs_"), 10, 64)
+		weight, _ := strconv.ParseInt(strings.TrimRight(word, "?!~^*xvsu_"), 10, 64)
 		copies = append(copies, Copy{
 			Run: string(rune('a' + i)), Started: now.Add(-time.Duration(len(all)-1-i) * day), Weight: weight,
-			Verified: !has("?"), Pinned: has("!"), Partial: has("~"), Released: has("^"), Absent: has("-"),
+			Verified: !has("?"), Pinned: has("!"), Released: has("^"), Absent: has("-"),
+			Partial: has("~") || has("u"), Unfinished: has("u"),
 			WasVerified: has("v"), Suspected: has("s"), Gaps: strings.Count(word, "_"),
 			Damaged: has("x"), Writer: strings.Repeat("*", strings.Count(word, "*")),
 		})
@@ -111,6 +112,9 @@ func TestExpired(t *testing.T) {
 		"damaged, then recreated":             {runs: "15 12~ 12~ 0 0", policy: last(2)},
 		"absent for a while":                  {runs: "9 9 9 - - 5", policy: last(3), expired: "a"},
 		"absent, and back unverified":         {runs: "0 - 0?", policy: last(1)},
+		"unfinished copies push out no other": {runs: "9 9 9 6u 6u 6u", policy: last(2), expired: "ad"},
+		"unfinished copies expire in time":    {runs: "9 6u 9 9", policy: last(2), expired: "ab"},
+		"unfinished after an emptying":        {runs: "90 90 0 60u", policy: last(1), expired: "a"},
 		"never complete":                      {runs: "5~ 5~", policy: last(1), expired: "a"},
 		"only the last is partial":            {runs: "5 5~", policy: last(1)},
 		"unverified around a loss":            {runs: "900? 0 0?", policy: last(1)},
@@ -206,6 +210,16 @@ func TestChoose(t *testing.T) {
 		{copies: "15~ 12~", run: "b"},
 		{copies: "5 9?~", run: "a", doubt: "in b is incomplete"},
 		{copies: "5 9?x", run: "a", doubt: "in b is damaged"},
+		{copies: "10 6u", run: "a"},
+		{copies: "10 10u 6?u", run: "a"},
+		{copies: "10~ 6u", run: "a"},
+		{copies: "10 6u", choice: task.Newest, run: "a"},
+		{copies: "10 - 6u", choice: task.Newest, run: "a"},
+		{copies: "10 0 6u", choice: task.BeforeLoss, run: "a"},
+		{copies: "10 0 6u", run: "b", doubt: shrunk},
+		{copies: "10 12u", run: "a", doubt: "has more entries"},
+		{copies: "6u", run: "a", doubt: "unfinished restore"},
+		{copies: "6u", choice: task.Newest, run: "a"},
 		{copies: "5 1*", run: "b", doubt: foreign},
 		{copies: "5 5", choice: task.BeforeLoss, run: "b"},
 		{copies: "5 5 -", run: "b", doubt: gone, vanished: true},

@@ -20,7 +20,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -85,7 +84,6 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 	}
 
 	var buckets []Bucket
-	var withoutRules []string
 	for i, listed := range selected {
 		if described[i].isSkipped {
 			continue
@@ -103,11 +101,11 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 		}
 
 		if described[i].lacksRules {
-			withoutRules = append(withoutRules, bucket.Name)
+			c.WithoutRules = append(c.WithoutRules, bucket.Name)
 		}
+		bucket.Unfinished = explainUnfinished(listed.ID, described[i].recordKeys)
 		buckets = append(buckets, bucket)
 	}
-	c.access.WarnOfSettings(withoutRules)
 	return buckets, nil
 }
 
@@ -174,14 +172,6 @@ func fits(t *task.Task) bool {
 	}
 	encoded, err := task.Encode(*t)
 	return err == nil && len(encoded) <= maxEncodedTask
-}
-
-// WarnOfSettings reports the buckets whose rules were dropped, if there are any.
-func (a Access) WarnOfSettings(buckets []string) {
-	if len(buckets) > 0 {
-		a.Events.Warning(a.Owner, nil, "SettingsTooLarge", string(task.Backup),
-			"These buckets are backed up with no settings other than their quotas: "+msgfmt.Names(buckets))
-	}
 }
 
 // candidates returns the buckets that the owner may read and whose GarageBuckets match the selector, if there is one.

@@ -16,12 +16,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
-// AddCopyTarget adds the bucket of a GarageBucket in the owner's namespace to a task, with a key and its limits.
-func (a Access) AddCopyTarget(ctx context.Context, t *task.Task, bucketName string) error {
+// prepareCopyTarget returns the one bucket of a GarageBucket in the owner's namespace, and its cluster.
+func (a Access) prepareCopyTarget(ctx context.Context, bucketName string) (*Cluster, []Bucket, error) {
 	name := a.locate(v1alpha1.ObjectReference{Name: bucketName})
 	declared := &garagev1beta1.GarageBucket{}
 	if err := a.Live.Get(ctx, name, declared); client.IgnoreNotFound(err) != nil {
-		return explainRead(err, garagev1beta1.KindGarageBucket, name.Namespace)
+		return nil, nil, explainRead(err, garagev1beta1.KindGarageBucket, name.Namespace)
 	}
 
 	unready := notReady(
@@ -30,22 +30,32 @@ func (a Access) AddCopyTarget(ctx context.Context, t *task.Task, bucketName stri
 		name.Name,
 	)
 	if !meta.IsStatusConditionTrue(declared.Status.Conditions, resource.ConditionReady) {
-		return unready
+		return nil, nil, unready
 	}
 
 	ref := managed.Locate(declared, declared.Spec.ClusterRef)
 	alias := cmp.Or(declared.Spec.GlobalAlias, declared.Name)
 	cluster, err := a.Cluster(ctx, v1alpha1.ObjectReference{Namespace: ref.Namespace, Name: ref.Name})
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 
 	buckets, err := cluster.Prepare(ctx, []task.Target{{Name: alias, As: alias}}, nil)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	if buckets[0].id != declared.Status.BucketID {
-		return unready
+		return nil, nil, unready
+	}
+	return cluster, buckets, nil
+}
+
+// AddCopyTarget adds the bucket of a GarageBucket in the owner's namespace to a task, with a key and its limits. Unless
+// the task is a dry run, it records the bucket as unfinished.
+func (a Access) AddCopyTarget(ctx context.Context, t *task.Task, bucketName string) error {
+	cluster, buckets, err := a.prepareCopyTarget(ctx, bucketName)
+	if err != nil {
+		return err
 	}
 
 	observed, err := cluster.garage.GetBucket(ctx, buckets[0].id)
@@ -59,13 +69,24 @@ func (a Access) AddCopyTarget(ctx context.Context, t *task.Task, bucketName stri
 		return cluster.explain(err)
 	}
 
-	t.Garage, err = cluster.JobKeys(ctx, ref.Name, buckets, !t.Copy.DryRun)
-	return err
+	t.Garage, err = cluster.JobKeys(ctx, cluster.Name.Name, buckets, !t.Copy.DryRun)
+	if err != nil || t.Copy.DryRun {
+		return err
+	}
+	return cluster.RecordUnfinished(ctx, buckets)
+}
+
+// SettleCopyTarget is Cluster.Settle for the bucket of a GarageBucket.
+func (a Access) SettleCopyTarget(ctx context.Context, job, bucketName string, outcome Outcome) error {
+	cluster, buckets, err := a.prepareCopyTarget(ctx, bucketName)
+	if err != nil {
+		return err
+	}
+	return cluster.Settle(ctx, job, map[string]Outcome{buckets[0].As: outcome})
 }
 
 // freeSpace returns how many bytes of objects fill the first of the data volumes whose nodes have reported.
 func (c *Cluster) freeSpace(ctx context.Context) (int64, error) {
-	const partitions = 256 // of every Garage layout
 	layout, layoutErr := c.garage.GetClusterLayout(ctx)
 	status, err := c.garage.GetClusterStatus(ctx)
 	var limits []int64

@@ -28,8 +28,10 @@ type description struct {
 	// isSkipped is true for the destination, and for a bucket that was deleted after the list.
 	isSkipped     bool
 	partlyDeleted bool
-	settings      json.RawMessage
-	lacksRules    bool
+	// recordKeys has the IDs of the keys that record an unfinished restore or copy.
+	recordKeys []string
+	settings   json.RawMessage
+	lacksRules bool
 }
 
 func descriptionOf(listed, observed adminapi.Bucket, to task.Destination) description {
@@ -50,7 +52,7 @@ func descriptionOf(listed, observed adminapi.Bucket, to task.Destination) descri
 	dropped := dropRules(&target, maxBucketSettings)
 	return description{
 		isSkipped: isDestination(observed, to), partlyDeleted: deletion.Phase != emptying.NotStarted,
-		settings: target.Settings, lacksRules: len(dropped) > 0,
+		recordKeys: recordKeysOf(observed), settings: target.Settings, lacksRules: len(dropped) > 0,
 	}
 }
 
@@ -120,5 +122,7 @@ func (d *describer) next(ctx context.Context, buckets []adminapi.Bucket) (read [
 		return []description{{isSkipped: true}}, nil
 	}
 	// A tenant can make the reply too large. Its objects are then backed up without settings.
-	return []description{descriptionOf(buckets[0], observed, d.to)}, adminapi.IgnoreTooLarge(err)
+	described := descriptionOf(buckets[0], observed, d.to)
+	described.lacksRules = described.lacksRules || err != nil
+	return []description{described}, adminapi.IgnoreTooLarge(err)
 }

@@ -30,6 +30,8 @@ type Cluster struct {
 	Err error
 	// Unheld has the buckets that Select has left out, because another GarageBucket or cluster holds them.
 	Unheld []task.Item
+	// WithoutRules names the selected buckets whose settings are too large to back up.
+	WithoutRules []string
 
 	access Access
 	garage connect.Connection

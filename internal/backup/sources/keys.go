@@ -103,8 +103,8 @@ func (c *Cluster) issue(
 	}), nil
 }
 
-// forEachKey calls request concurrently with each index below count, and returns the first error.
-func forEachKey(count int, request func(i int) error) error {
+// concurrently calls request concurrently with each index below count, and returns the first error.
+func concurrently(count int, request func(i int) error) error {
 	var group errgroup.Group
 	group.SetLimit(parallelKeys)
 	for i := range count {
@@ -149,7 +149,7 @@ func (c *Cluster) collectKeys(ctx context.Context, name string) ([]adminapi.Key,
 // readKeys returns the keys that have the name. It removes those from the journal whose creation has failed.
 func (c *Cluster) readKeys(ctx context.Context, ids []string, name string) ([]adminapi.Key, error) {
 	keys := make([]adminapi.Key, len(ids))
-	err := forEachKey(len(ids), func(i int) (err error) {
+	err := concurrently(len(ids), func(i int) (err error) {
 		keys[i], err = c.garage.GetKey(ctx, ids[i])
 		return adminapi.IgnoreNotFound(err)
 	})
@@ -268,7 +268,7 @@ func (c *Cluster) activate(ctx context.Context, shares []keyplan.Share) (err err
 		}
 	}
 
-	return forEachKey(len(shares), func(i int) error {
+	return concurrently(len(shares), func(i int) error {
 		key := shares[i].Key
 		if key.Expiration.Equal(expiries[i]) {
 			return nil

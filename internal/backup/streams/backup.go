@@ -217,7 +217,13 @@ func (s *capture) storeSpooled(ctx context.Context, size int64) error {
 func (s *capture) assess(ctx context.Context) error {
 	s.item = s.blank
 	s.archive.summarize(&s.item)
-	return s.client.checkLoss(ctx, s.archive, s.before, &s.item, s.base)
+	err := s.client.checkLoss(ctx, s.archive, s.before, &s.item, s.base)
+	for _, key := range []string{restoringKey, incompleteKey} {
+		if s.archive.Config.child("metadata")[key] != nil {
+			s.item.MarkUnfinished("its restore has not finished. To keep it as it is, remove " + key + " from its metadata")
+		}
+	}
+	return err
 }
 
 func (s *capture) setStored(digest task.Digest) {

@@ -24,6 +24,8 @@ const (
 	restoringKey = "backup.holdfast.dev/restoring"
 	// restoredKey replaces restoringKey when the stream is complete.
 	restoredKey = "backup.holdfast.dev/restored"
+	// incompleteKey replaces restoringKey when the restore has ended, and the stream lacks something.
+	incompleteKey = "backup.holdfast.dev/incomplete"
 	// metadataCopy identifies the archive, so that another restore of it can continue where this one has ended.
 	metadataCopy = "backup.holdfast.dev/copy"
 
@@ -246,7 +248,7 @@ func (r *Restore) Apply(ctx context.Context) error {
 		return err
 	}
 	finishErr := r.finish(ctx, a.Config, err == nil)
-	if failure.Reason(err) == task.Differs { // a later backup may have the incomplete stream
+	if failure.Reason(err) == task.Differs {
 		return fmt.Errorf("%w. Repeat the restore with --run %s", err, r.Item.Run)
 	}
 	return cmp.Or(err, finishErr)
@@ -508,6 +510,8 @@ func (r *Restore) finish(ctx context.Context, limits object, isComplete bool) er
 		delete(metadata, restoringKey)
 		if isComplete {
 			metadata[restoredKey] = r.ID
+		} else {
+			metadata[incompleteKey] = r.ID
 		}
 		current.Config["metadata"] = metadata
 		current.Config["max_msg_size"] = cmp.Or(limits.number("max_msg_size"), unlimited)

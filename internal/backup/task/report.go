@@ -47,7 +47,7 @@ type Result struct {
 	// Conflicts lists the targets of a Restore that have data, by their names on the server, with their current size. It
 	// also lists the streams on which the restore would have an Effect.
 	Conflicts []Item `json:"conflicts,omitempty"`
-	// Begun is true if the Conflicts arose only after the Restore had begun to write.
+	// Begun is true if a Copy has begun to write, or if the Conflicts arose only after the Restore had.
 	Begun bool `json:"begun,omitempty"`
 	// OwnerCluster is the Kubernetes cluster that wrote the newest run.
 	OwnerCluster string `json:"ownerCluster,omitempty"`
@@ -136,7 +136,8 @@ const (
 	WouldOverwrite Reason = "WouldOverwrite"
 	// OwnedByOtherCluster means that Task.Clusters does not have Result.OwnerCluster.
 	OwnedByOtherCluster Reason = "OwnedByOtherCluster"
-	// NotRestored means that an item is empty, although an earlier schedule object has backed up data of it.
+	// NotRestored means that an item is half restored, or is empty although an earlier schedule object has backed up
+	// data of it.
 	NotRestored Reason = "NotRestored"
 	// NoRoom means that a Copy would exceed a quota or the free space, or that the scratch volume is too small.
 	NoRoom Reason = "NoRoom"
@@ -186,6 +187,8 @@ type Item struct {
 	Checked time.Time `json:"checked,omitzero"`
 	// Found is the number of the copy's entries that a Restore has found in the target afterwards.
 	Found *int64 `json:"found,omitempty"`
+	// Restored is true if a Restore has left the target with everything that the copy has.
+	Restored bool `json:"restored,omitempty"`
 	// Problem explains a failure, an Effect, or why Inspect doubts its choice. Vanished is true if the only doubt is that
 	// the latest run no longer has the item.
 	Problem  string `json:"problem,omitempty"`

@@ -84,6 +84,9 @@ type Task struct {
 
 	// Unavailable has the sources or targets that the operation must record as missing.
 	Unavailable []Item `json:"unavailable,omitempty"`
+	// Unfinished has the buckets that a restore or a copy has not finished writing. Verify refuses those of their copies
+	// that the Backup took for complete, because the writing has then begun during the Backup.
+	Unfinished []Item `json:"unfinished,omitempty"`
 	// Choice tells Inspect what to do about lost items, and Until, if set, makes it ignore later runs.
 	Choice Choice `json:"choice,omitempty"`
 	Until  string `json:"until,omitempty"`
@@ -203,6 +206,8 @@ type Target struct {
 	// PartlyDeleted is true in a Backup if the deletion of the bucket's objects has begun. Retention then holds the
 	// last copy from before.
 	PartlyDeleted bool `json:"partlyDeleted,omitempty"`
+	// Unfinished, if set in a Backup, explains that a restore or a copy into the bucket has not finished.
+	Unfinished string `json:"unfinished,omitempty"`
 	// Run has the copy for a Restore.
 	Run string `json:"run,omitempty"`
 	// As is the name on the server in a Restore, where it is always set. The controller has created a bucket already.

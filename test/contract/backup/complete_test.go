@@ -198,9 +198,40 @@ func TestRestoreThatLacksAConsumerFailsAndTheNextCompletesIt(t *testing.T) {
 	restore.NATS[0].Connection.JetStreamDomain = "relay"
 	expectFailure(t, restore, task.Differs, "lacks consumer billing")
 	must.Do(relay.Unsubscribe())
+	later := schedule{Destination: s.Destination, nats: target.asSource()}
+	expectFailure(t, later.task(task.Backup, 2), task.NotRestored, "backup.holdfast.dev/incomplete")
 
 	expectSuccess(t, s.restoreStreams(1, target, "ORDERS"))
 	expectEqual(t, "differences", inventory.Diff(source.inventory(t), target.inventory(t)), "")
+	later.expectVerifiedBackup(t, 3)
+}
+
+// A standalone server keeps the messages that it has received when the Job is killed.
+func TestCopyOfAHalfRestoredStreamIsNotPreferred(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	a := startNATS(t, "", 1)[0]
+	a.fillWithConsumers(jetstream.StreamConfig{Name: "ORDERS"})
+	want := a.inventory(t)
+	g := startGarage(t)
+	s := schedule{Destination: g.bucket("backups").asDestination(""), nats: a.asSource()}
+	s.expectVerifiedBackup(t, 1)
+	must.Do(a.DeleteStream(t.Context(), "ORDERS"))
+	job := command(t, s.restoreStreams(1, a, "ORDERS"))
+	g.halfway(a, "ORDERS", func() { must.Do(job.Process.Kill()) }, func() {
+		expectEqual(t, "the Job was killed", job.Run() != nil, true)
+	})
+	gomega.NewWithT(t).Eventually(a.hasLogged, time.Minute).WithArguments("Restore failed").Should(gomega.BeTrue())
+
+	expectFailure(t, s.task(task.Backup, 2), task.NotRestored, "its restore has not finished")
+	expectSuccess(t, s.task(task.Verify, 2))
+	chosen := expectSuccess(t, s.task(task.Inspect, 0)).Items[0]
+	expectEqual(t, "the run to restore", chosen.Run, runName(1))
+	expectEqual(t, "doubts", chosen.Problem, "")
+
+	expectSuccess(t, s.restoreStreams(1, a, "ORDERS"))
+	expectEqual(t, "differences", inventory.Diff(want, a.inventory(t)), "")
+	s.expectVerifiedBackup(t, 3)
 }
 
 func TestRepeatedRestoreAsksOnlyAboutWhatClientsHaveUsed(t *testing.T) {

@@ -117,7 +117,7 @@ func TestSlowPreparationContinuesInTheNextReconcile(t *testing.T) {
 	calls, longest := garage.take()
 	f.Expect(garage.updatesAtDeletion).To(gomega.BeNumerically("<", count), "the Job's key outlived it")
 	f.Expect(longest).To(gomega.BeNumerically("<", time.Minute))
-	f.Expect(calls["AllowBucketKey"]).To(gomega.Equal(count))
+	f.Expect(calls["AllowBucketKey"]).To(gomega.Equal(2*count), "for the Job's key, and for the record key")
 	for i := range count {
 		restored := must.Return(f.admin.GetBucketByAlias(ctx, fmt.Sprint("bucket-", i)))(f)
 		f.Expect(restored.Quotas.MaxObjects).To(gomega.HaveValue(gomega.BeEquivalentTo(i)))

@@ -545,6 +545,11 @@ spec:
                           required:
                           - name
                           type: object
+                        excludeK2V:
+                          description: |-
+                            excludeK2V accepts that the backups lack the items of Garage's key-value API (K2V), which they never contain.
+                            Without it, every backup of a cluster that has such items is Partial.
+                          type: boolean
                       required:
                       - clusterRef
                       type: object

@@ -28,7 +28,11 @@ func TestMerge(t *testing.T) {
 		"cleared":         {"placement: {tags: [a]}, sources: [{name: a}]", "placement: {}, sources: []", ""},
 		"declared window": {"", "max_age: 1, duplicate_window: 2", "max_age: 1, duplicate_window: 2"},
 		"other filter":    {"filter_subjects: [a]", "filter_subject: b", "filter_subject: b"},
-		"priority off":    {"priority_policy: overflow, priority_groups: [a]", "priority_policy: none", ""},
+		"incomplete restore": {
+			"metadata: {a: b, backup.holdfast.dev/incomplete: id}", "metadata: {c: d}",
+			"metadata: {c: d, backup.holdfast.dev/incomplete: id}",
+		},
+		"priority off": {"priority_policy: overflow, priority_groups: [a]", "priority_policy: none", ""},
 	} {
 		if diff := cmp.Diff(parse(t, c[2]), Merge(parse(t, c[0]), parse(t, c[1]))); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)

@@ -5,6 +5,7 @@ import "slices"
 // Merge returns current with the declared fields applied. Other fields keep their values, unless the server would
 // reject them in combination with a declared one.
 func Merge(current, declared Config) Config {
+	declared = keepingIncomplete(current, declared)
 	changes := Config{}
 	for field, value := range declared {
 		if Same(current, declared, field) {
@@ -33,7 +34,21 @@ func Merge(current, declared Config) Config {
 // Differences returns the declared fields whose value on the server is another. It ignores the ownership marker.
 func Differences(current, declared Config) []string {
 	owner := current.Owner()
-	return Diff(current.OwnedBy(owner), current.With(declared).OwnedBy(owner))
+	return Diff(current.OwnedBy(owner), current.With(keepingIncomplete(current, declared)).OwnedBy(owner))
+}
+
+// incompleteKey is in the metadata of a stream that a restore has left incomplete. Its backups are then partial.
+const incompleteKey = restorePrefix + "incomplete"
+
+// keepingIncomplete returns declared with the incompleteKey of current, which declared metadata would otherwise remove.
+func keepingIncomplete(current, declared Config) Config {
+	record := current.metadataWithout()[incompleteKey]
+	if record == nil || declared["metadata"] == nil {
+		return declared
+	}
+	metadata := declared.metadataWithout()
+	metadata[incompleteKey] = record
+	return declared.With(Config{"metadata": metadata})
 }
 
 // conflicts returns the fields that are invalid because of another field's value.

@@ -1,0 +1,111 @@
+package controller
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/sources"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+)
+
+// recheckTimeout bounds how long a source that has become unreachable delays a verification.
+const recheckTimeout = 5 * time.Second
+
+// A filling is the buckets that a restore's Job is going to write in one cluster.
+type filling struct {
+	cluster *sources.Cluster
+	buckets []sources.Bucket
+}
+
+// recordUnfinished is the last step before a restore's Job starts. A restore that is deleted earlier leaves no record.
+func (r *restore) recordUnfinished(ctx context.Context) error {
+	for _, f := range r.fillings {
+		if err := f.cluster.RecordUnfinished(ctx, f.buckets); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// A settlement is what a restore's Job has done to the buckets of one route.
+type settlement struct {
+	to       v1alpha1.ObjectReference
+	outcomes map[string]sources.Outcome
+}
+
+// settlementsOf returns what a result shows about the buckets. That of a stopped Job shows nothing.
+func settlementsOf(routes []route, result *task.Result) (all []settlement) {
+	if wasStopped(result) || result.Begun {
+		return nil
+	}
+	written := map[string]task.Item{}
+	for _, item := range result.Items {
+		written[item.String()] = item
+	}
+
+	for _, route := range routes {
+		whole := task.Item{Kind: route.kind, Source: route.source, Name: task.Any}
+		wasUnavailable := slices.ContainsFunc(result.Missing, func(item task.Item) bool { return item.Covers(whole) })
+		outcomes := map[string]sources.Outcome{}
+		for _, target := range route.targets {
+			item, isWritten := written[task.Item{Kind: route.kind, Source: route.source, Name: target.Name}.String()]
+			switch {
+			case item.Restored:
+				outcomes[target.As] = sources.Finished
+			case isWritten:
+				outcomes[target.As] = sources.Unfinished
+			case !wasUnavailable:
+				outcomes[target.As] = sources.Untouched
+			}
+		}
+		if route.kind == task.Bucket && len(outcomes) > 0 {
+			all = append(all, settlement{to: route.to, outcomes: outcomes})
+		}
+	}
+	return all
+}
+
+// settle removes the records of the buckets that the named Job has finished, or has not touched.
+func (r *restore) settle(ctx context.Context, job string, settlements []settlement) error {
+	for _, s := range settlements {
+		cluster, err := r.Cluster(ctx, s.to)
+		if err != nil {
+			return err
+		}
+		if err := cluster.Settle(ctx, job, s.outcomes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// outcomeOfCopy returns what a copy's Job has done to its bucket. Objects that only the target has leave it finished.
+func outcomeOfCopy(result *task.Result) sources.Outcome {
+	compared := result.Comparison
+	switch {
+	case wasStopped(result):
+		return sources.Unfinished
+	case compared != nil && compared.Missing+compared.Changed+compared.Unreadable == 0:
+		return sources.Finished
+	case result.Begun:
+		return sources.Unfinished
+	}
+	return sources.Untouched
+}
+
+// findUnfinished returns task.Task.Unfinished. It skips the sources that do not answer: the backup has checked their
+// buckets before it began.
+func (b *backup) findUnfinished(ctx context.Context) []task.Item {
+	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+	clusters, _ := b.Clusters(ctx, b.of.Spec.Sources.Garage)
+	return lists.FlatMap(clusters, func(cluster *sources.Cluster) (items []task.Item) {
+		if cluster.Err == nil {
+			items, _ = cluster.UnfinishedBuckets(ctx)
+		}
+		return items
+	})
+}
