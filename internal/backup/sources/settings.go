@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -43,7 +44,7 @@ func settingsOf(target task.Target) (saved settings) {
 func undeclaredAccess(bucket adminapi.Bucket, hasGarageBucket bool) (keys []adminapi.BucketKey) {
 	for _, key := range bucket.Keys {
 		label, marked := marker.SplitKey(key.Name)
-		isOfJob := keyplan.LabelOf(adminapi.Key{Name: key.Name}) != ""
+		isOfJob := keyplan.LabelOf(adminapi.Key{Name: key.Name}) != "" || isRecordKey(key.Name)
 		isOwnBucket := len(key.LocalAliases) > 0 && !hasGarageBucket
 		if !isOfJob && (marked.IsZero() || isOwnBucket) {
 			key.Name = label
@@ -55,7 +56,7 @@ func undeclaredAccess(bucket adminapi.Bucket, hasGarageBucket bool) (keys []admi
 
 // A Shortfall is what a bucket had at its backup, and lacks after its restore.
 type Shortfall struct {
-	// Missing has what Garage has refused or not stored. Withheld has what only an administrator can bring back.
+	// Missing has what Garage has refused or not stored. Withheld has the access that a restore does not grant.
 	Missing, Withheld []string
 }
 
@@ -89,7 +90,7 @@ func (c *Cluster) RestoreSettings(
 func (b Bucket) hasSavedSettings() bool {
 	saved := settingsOf(b.Target)
 	b.observed = adminapi.Bucket{}
-	return b.missingSettings(time.Time{}) != (adminapi.BucketUpdate{}) || len(saved.Aliases)+len(saved.Keys) > 0
+	return b.missingSettings(time.Time{}) != (adminapi.BucketUpdate{}) || len(saved.Aliases)+len(b.withheldAccess()) > 0
 }
 
 // A configuration is the restore of one bucket's settings. observed is always Garage's last reply about the bucket.
@@ -112,14 +113,9 @@ func (c *Cluster) configure(ctx context.Context, bucket Bucket, began time.Time)
 		return r.Shortfall, err
 	}
 
-	saved := settingsOf(bucket.Target)
-	for _, alias := range saved.Aliases {
+	r.Withheld = r.withheldAccess()
+	for _, alias := range settingsOf(bucket.Target).Aliases {
 		if err := r.addAlias(ctx, alias); err != nil {
-			return Shortfall{}, err
-		}
-	}
-	for _, key := range saved.Keys {
-		if err := r.addAccess(ctx, key); err != nil {
 			return Shortfall{}, err
 		}
 	}
@@ -158,9 +154,6 @@ func unapplied(update adminapi.BucketUpdate, has adminapi.Bucket) (names []strin
 	if update.Quotas != nil && !equal(*update.Quotas, has.Quotas) {
 		names = append(names, "its quotas")
 	}
-	if update.Website != nil && *update.Website != has.Website {
-		names = append(names, "its website")
-	}
 	if update.Lifecycle != nil && !equal(*update.Lifecycle, has.Lifecycle) {
 		names = append(names, "its lifecycle rules (which need Garage 2.3)")
 	}
@@ -189,42 +182,40 @@ func (r *configuration) addAlias(ctx context.Context, alias string) error {
 	return err
 }
 
-// addAccess returns a bucket without a GarageBucket to a key that owned it under a name of its own, as its creator
-// does. Any other access is only reported, because an administrator may have withdrawn it since the backup.
-func (r *configuration) addAccess(ctx context.Context, key adminapi.BucketKey) error {
-	what := fmt.Sprintf("the access of key %s (%.64q)", key.ID, key.Name)
-	if hasAccess(r.observed, key) {
-		return nil
-	}
-	isOwnBucket := key.Permissions.Owner && len(key.LocalAliases) > 0 && settingsOf(r.Target).Marker == ""
-	if !isOwnBucket || r.cluster.isTenant() {
-		r.Withheld = append(r.Withheld, what)
-		return nil
+// withheldAccess describes the saved access that the bucket lacks and that no manifest decides about. A restore grants
+// none of it: a lost bucket leaves no trace of what was withdrawn after the backup.
+func (b Bucket) withheldAccess() (withheld []string) {
+	saved := settingsOf(b.Target)
+	isDeclared := b.declared.Website != nil || slices.Contains(savedMarker(b.Target).Settings(), marker.SettingWebsite)
+	if site := saved.Website; site.Enabled && !isDeclared && !b.observed.Website.Enabled {
+		withheld = append(withheld,
+			fmt.Sprintf("the public website (index %.64q, error page %.64q)", site.IndexDocument, site.ErrorDocument))
 	}
 
-	garage := r.cluster.garage
-	reply, err := garage.AllowBucketKey(ctx,
-		adminapi.PermissionChange{BucketID: r.id, KeyID: key.ID, Permissions: key.Permissions})
-	if errors.Is(err, adminapi.ErrNoSuchKey) { // the backup has no credentials of a key without a GarageKey
-		r.Withheld = append(r.Withheld, what)
-		return nil
-	}
-	if err := r.observe(reply, err); err != nil {
-		return err
-	}
-	r.cluster.access.Emit("SettingsRestored", "Returned bucket %s to its owner, key %s", r.As, key.ID)
-	for _, name := range key.LocalAliases {
-		alias := adminapi.Alias{BucketID: r.id, KeyID: key.ID, Local: name}
-		if err := r.observe(garage.AddBucketAlias(ctx, alias)); err != nil {
-			return err
+	for _, key := range saved.Keys {
+		if !hasAccess(b.observed, key) {
+			withheld = append(withheld, describeAccess(key))
 		}
 	}
+	return withheld
+}
 
-	if !hasAccess(r.observed, key) {
-		r.Missing = append(r.Missing,
-			fmt.Sprintf("the local aliases %q of key %s (which another bucket may have)", key.LocalAliases, key.ID))
+// describeAccess names a key with all that an administrator needs to grant its access again.
+func describeAccess(key adminapi.BucketKey) string {
+	details := []string{fmt.Sprintf("%.64q", key.Name)}
+	if key.Permissions.Read {
+		details = append(details, "read")
 	}
-	return nil
+	if key.Permissions.Write {
+		details = append(details, "write")
+	}
+	if key.Permissions.Owner {
+		details = append(details, "owner")
+	}
+	for _, alias := range key.LocalAliases {
+		details = append(details, fmt.Sprintf("local alias %.64q", alias))
+	}
+	return fmt.Sprintf("the access of key %s (%s)", key.ID, strings.Join(details, ", "))
 }
 
 // hasAccess reports whether a key has at least the wanted permissions and local aliases.
@@ -235,7 +226,7 @@ func hasAccess(bucket adminapi.Bucket, want adminapi.BucketKey) bool {
 }
 
 // missingSettings returns the saved settings that neither the bucket nor its GarageBucket has. A bucket from before the
-// backup keeps its own. A copy under another name is not published, and its objects do not expire.
+// backup keeps its own. The objects of a copy under another name do not expire. For the website, see withheldAccess.
 func (b Bucket) missingSettings(began time.Time) (update adminapi.BucketUpdate) {
 	saved := settingsOf(b.Target)
 	has := b.observed
@@ -246,17 +237,19 @@ func (b Bucket) missingSettings(began time.Time) (update adminapi.BucketUpdate) 
 		saved = settings{Quotas: saved.Quotas}
 	}
 
-	// The manifests decide whether a bucket is still public, if its GarageBucket managed the website at the backup.
-	if slices.Contains(savedMarker(b.Target).Settings(), marker.SettingWebsite) {
-		saved.Website = adminapi.Website{}
+	// A setting that a GarageBucket managed at the backup may have been removed from its manifest since.
+	wasManaged := savedMarker(b.Target).Settings()
+	if slices.Contains(wasManaged, marker.SettingCORS) {
+		saved.CORS = nil
+	}
+	hasGarageBucket := b.declared.ClusterRef.Name != ""
+	if hasGarageBucket && slices.Contains(wasManaged, marker.SettingLifecycle) {
+		saved.Lifecycle = nil
 	}
 
 	var noQuotas adminapi.Quotas
 	if saved.Quotas != noQuotas && b.declared.Quotas == nil && has.Quotas == noQuotas {
 		update.Quotas = &saved.Quotas
-	}
-	if saved.Website.Enabled && b.declared.Website == nil && !has.Website.Enabled {
-		update.Website = &saved.Website
 	}
 	if len(saved.Lifecycle) > 0 && b.declared.Lifecycle == nil && len(has.Lifecycle) == 0 {
 		update.Lifecycle = &saved.Lifecycle

@@ -1,6 +1,7 @@
 package sources
 
 import (
+	"encoding/json"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -11,21 +12,23 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
 func TestASettingThatGarageDidNotStoreIsNamed(t *testing.T) {
 	g := gomega.NewWithT(t)
 	stored := adminapi.Bucket{
-		Quotas: adminapi.Quotas{MaxSize: new(int64(1))}, Website: adminapi.Website{Enabled: true},
+		Quotas:    adminapi.Quotas{MaxSize: new(int64(1))},
 		Lifecycle: []adminapi.LifecycleRule{{ID: "a"}}, CORS: []adminapi.CORSRule{{ID: "b"}},
 	}
 	update := adminapi.BucketUpdate{
-		Quotas: &adminapi.Quotas{MaxSize: new(int64(1))}, Website: &stored.Website,
+		Quotas:    &adminapi.Quotas{MaxSize: new(int64(1))},
 		Lifecycle: &stored.Lifecycle, CORS: &stored.CORS,
 	}
 	word := gomega.ContainSubstring
@@ -33,7 +36,7 @@ func TestASettingThatGarageDidNotStoreIsNamed(t *testing.T) {
 	g.Expect(unapplied(update, stored)).To(gomega.BeEmpty())
 	g.Expect(unapplied(adminapi.BucketUpdate{}, stored)).To(gomega.BeEmpty())
 	g.Expect(unapplied(update, adminapi.Bucket{})).
-		To(gomega.ConsistOf(word("quotas"), word("website"), word("lifecycle"), word("CORS")))
+		To(gomega.ConsistOf(word("quotas"), word("lifecycle"), word("CORS")))
 }
 
 func TestABackupSavesOnlyTheAccessThatNoManifestDeclares(t *testing.T) {
@@ -44,6 +47,7 @@ func TestABackupSavesOnlyTheAccessThatNoManifestDeclares(t *testing.T) {
 		{ID: "by hand", Name: "admin"},
 		{ID: "declared", Name: managed},
 		{ID: "creator", Name: managed, LocalAliases: []string{"own"}},
+		{ID: "record", Name: "Holdfast unfinished restore shop/job"},
 		{ID: "job", Name: keyplan.Name(keyplan.ScheduleLabel("shop", "nightly"), "", ""), LocalAliases: []string{"own"}},
 	}}
 	saved := func(hasGarageBucket bool) []string {
@@ -52,6 +56,21 @@ func TestABackupSavesOnlyTheAccessThatNoManifestDeclares(t *testing.T) {
 
 	g.Expect(saved(true /* hasGarageBucket */)).To(gomega.ConsistOf("by hand"))
 	g.Expect(saved(false /* hasGarageBucket */)).To(gomega.ConsistOf("by hand", "creator"))
+}
+
+func TestRulesThatLeftTheManifestAreNotRestored(t *testing.T) {
+	g := gomega.NewWithT(t)
+	saved := settings{Lifecycle: []adminapi.LifecycleRule{{ID: "a"}}, CORS: []adminapi.CORSRule{{ID: "b"}}}
+	bucket := Bucket{Target: task.Target{Name: "a", As: "a", Settings: must.Get(json.Marshal(saved))}}
+	bucket.declared.ClusterRef.Name = "garage"
+	byHand := bucket.missingSettings(time.Time{})
+
+	managed := []string{marker.SettingCORS, marker.SettingLifecycle}
+	saved.Marker = marker.NewBucket(owner.Identity{}, "0123abcd", "a", managed).String()
+	bucket.Settings = must.Get(json.Marshal(saved))
+
+	g.Expect(byHand).To(gomega.Equal(adminapi.BucketUpdate{Lifecycle: &saved.Lifecycle, CORS: &saved.CORS}))
+	g.Expect(bucket.missingSettings(time.Time{})).To(gomega.BeZero())
 }
 
 func accessWithClock() (Access, *clocktesting.FakeClock) {

@@ -44,7 +44,6 @@ func TestLocality(t *testing.T) {
 
 func TestARestoreOverwritesNoSettings(t *testing.T) {
 	const (
-		website   = `"websiteAccess":{"enabled":true}`
 		quotas    = `"quotas":{"maxSize":1,"maxObjects":null}`
 		lifecycle = `"lifecycleRules":[{"ID":"a","Status":""}]`
 	)
@@ -54,16 +53,16 @@ func TestARestoreOverwritesNoSettings(t *testing.T) {
 		change func(*Bucket)
 		want   string
 	}{
-		"new bucket":       {change: func(*Bucket) {}, want: website + "," + quotas + "," + lifecycle},
+		"new bucket":       {change: func(*Bucket) {}, want: quotas + "," + lifecycle},
 		"surviving bucket": {change: func(b *Bucket) { b.observed.Created = began.Add(-time.Second) }, want: ""},
 		"another name":     {change: func(b *Bucket) { b.As = "copy" }, want: quotas},
 		"own quota": {
 			change: func(b *Bucket) { b.observed.Quotas.MaxSize = new(int64(9)) },
-			want:   website + "," + lifecycle,
+			want:   lifecycle,
 		},
 		"declared": {
-			change: func(b *Bucket) { b.declared.Website = &garagev1beta1.BucketWebsite{} },
-			want:   quotas + "," + lifecycle,
+			change: func(b *Bucket) { b.declared.Quotas = &garagev1beta1.BucketQuotas{} },
+			want:   lifecycle,
 		},
 	} {
 		var bucket Bucket

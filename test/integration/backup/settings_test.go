@@ -15,8 +15,9 @@ import (
 )
 
 // The bucket "site" has a second name, a website, a quota and a key that was allowed by hand. The other bucket has only
-// a local alias, like one that an application has created through S3.
-func TestRestoreBringsBackAliasesAndNamesWhatIsMissing(t *testing.T) {
+// a local alias, like one that an application has created through S3. After the backup, an administrator turns the
+// website off, and denies the owner its bucket.
+func TestRestoreBringsBackAliasesButGrantsNoAccess(t *testing.T) {
 	tier.Exhaustive(t)
 	const domain = "www.example.com"
 	ctx := t.Context()
@@ -38,6 +39,10 @@ func TestRestoreBringsBackAliasesAndNamesWhatIsMissing(t *testing.T) {
 
 	f.Must(f.bucket("site").Delete(ctx, f.garage, "a"))
 	f.Must(own.Delete(ctx, f.garage, "a"))
+	must.Return(f.admin.UpdateBucket(ctx, site.ID, adminapi.BucketUpdate{Website: &adminapi.Website{}}))(f)
+	must.Return(f.admin.DenyBucketKey(ctx, adminapi.PermissionChange{
+		BucketID: ownID, KeyID: own.AccessKey, Permissions: adminapi.Permissions{Read: true, Write: true, Owner: true},
+	}))(f)
 	f.Must(f.admin.DeleteBucket(ctx, site.ID))
 	f.Must(f.admin.DeleteBucket(ctx, ownID))
 	squatter := must.Return(f.admin.CreateBucket(ctx, domain))(f)
@@ -48,7 +53,6 @@ func TestRestoreBringsBackAliasesAndNamesWhatIsMissing(t *testing.T) {
 	partial := f.restore(f.home, "first")
 	f.Expect(partial.Phase).To(gomega.Equal(v1alpha1.PhasePartial))
 	f.Expect(partial.Missing).To(gomega.ConsistOf(gomega.HaveField("Problem", gomega.ContainSubstring(domain))))
-	f.Expect(own.Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("uploaded"))
 
 	f.Must(f.admin.DeleteBucket(ctx, squatter.ID))
 	f.create(f.home, restore, "second", "scheduleName: nightly")
@@ -56,9 +60,19 @@ func TestRestoreBringsBackAliasesAndNamesWhatIsMissing(t *testing.T) {
 
 	restored := must.Return(f.admin.GetBucketByAlias(ctx, domain))(f)
 	f.Expect(restored.GlobalAliases).To(gomega.Equal(site.GlobalAliases))
-	f.Expect(restored.Website).To(gomega.Equal(site.Website))
+	f.Expect(restored.Website.Enabled).To(gomega.BeFalse())
 	f.Expect(restored.Quotas).To(gomega.Equal(site.Quotas))
 	f.Expect(restored.Keys).NotTo(gomega.ContainElement(gomega.HaveField("ID", f.vault.AccessKey)))
-	f.Expect(f.restore(f.home, "second").Items).To(gomega.HaveExactElements(
-		gomega.HaveField("Problem", gomega.ContainSubstring(f.vault.AccessKey)), gomega.HaveField("Problem", "")))
+	f.Expect(must.Return(f.admin.GetKey(ctx, own.AccessKey))(f).Buckets).To(gomega.BeEmpty())
+	items := f.restore(f.home, "second").Items
+	f.Expect(items).To(gomega.HaveExactElements(
+		gomega.HaveField("Problem", gomega.MatchRegexp("the public website .*"+f.vault.AccessKey)),
+		gomega.HaveField("Problem", gomega.MatchRegexp(own.AccessKey+`.*read, write, owner, local alias "uploads"`))))
+
+	// These are the guide's commands for access that is still wanted.
+	f.garageCLI("bucket", "allow", "--read", "--write", "--owner", items[1].Name, "--key", own.AccessKey)
+	f.garageCLI("bucket", "alias", "--local", own.AccessKey, items[1].Name, own.Name)
+	f.garageCLI("bucket", "website", "--allow", "--index-document", "a", "site")
+	f.Expect(own.Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("uploaded"))
+	f.Expect(must.Return(f.admin.GetBucketByAlias(ctx, domain))(f).Website).To(gomega.Equal(site.Website))
 }
