@@ -39,7 +39,7 @@ var natsChecks = []check[natsCluster]{
 		name:    "persistence",
 		find:    natsCluster.persistence,
 		verdict: Failed,
-		fix:     "Set spec.jetstream.volumeClaimTemplate.",
+		fix:     `Move to PVCs: see "Move from emptyDirs to PVCs" in the NATS replacement guide.`,
 	},
 	{
 		name:    "disk-ids",
@@ -104,6 +104,7 @@ var natsChecks = []check[natsCluster]{
 
 type natsCluster struct {
 	cluster
+	// spec has the PVC template that the controller uses.
 	spec v1beta1.NatsClusterSpec
 	// streams returns what the servers store, by ACCOUNT/NAME. That includes streams without a resource.
 	streams func() (map[string]settled.StoredStream, error)
@@ -111,7 +112,10 @@ type natsCluster struct {
 
 func newNATS(ctx context.Context, c cluster, object *v1beta1.NatsCluster) natsCluster {
 	streams := sync.OnceValues(func() (map[string]settled.StoredStream, error) { return readStreams(ctx, c, object) })
-	return natsCluster{cluster: c, spec: object.Spec, streams: streams}
+	resolved := object.DeepCopy()
+	installation := c.session.OwnerID(ctx, c.controller, object.Namespace)
+	observe.ResolveStorage(resolved, observe.Read(ctx, c.session, installation, resolved))
+	return natsCluster{cluster: c, spec: resolved.Spec, streams: streams}
 }
 
 // readStreams queries the servers for their streams, and returns them by ACCOUNT/NAME.

@@ -17,7 +17,7 @@ import (
 func (p Planner) ignoredSettings(ctx context.Context, object *Object, accepted client.Object) []string {
 	switch accepted := accepted.(type) {
 	case *natscluster.NatsCluster:
-		return natsrender.Ignored(accepted)
+		return natsrender.Ignored(natsrender.AssumeStorage(accepted))
 	case *garagev1beta1.GarageNode:
 		return garagerender.IneffectiveNodeSettings(accepted)
 	case *v1beta2.GarageCluster:

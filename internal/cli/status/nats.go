@@ -70,7 +70,8 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 	c.notePending(cluster.Status.ObservedGeneration)
 	c.Network = condition(conditions, v1beta1.ConditionAccessRestricted).Message
 	c.warnOfPressure(condition(conditions, v1beta1.ConditionStoragePressure))
-	c.warnIf(conditions, metav1.ConditionTrue, v1beta1.ConditionReplicasColocated, v1beta1.ConditionSettingsIgnored)
+	c.warnIf(conditions, metav1.ConditionTrue,
+		v1beta1.ConditionReplicasColocated, v1beta1.ConditionSettingsIgnored, v1beta1.ConditionEphemeralStorage)
 	c.warnIf(conditions, metav1.ConditionFalse,
 		v1beta1.ConditionGatewaysConnected, v1beta1.ConditionLeafnodesConnected, v1beta1.ConditionMonitoringReady)
 	c.Warnings = append(c.Warnings, risks.OfServers(cluster)...)

@@ -46,6 +46,7 @@ func TestOutsideClientsGetNoPodAddress(t *testing.T) {
 
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) {
 		spec.Service = &v1beta1.ServiceTemplate{Type: corev1.ServiceTypeLoadBalancer}
+		spec.ExposeWithoutLogins = new(true)
 	})
 	l.untilSteady("demo")
 	l.Expect(l.announced()).To(gomega.BeEmpty())

@@ -148,8 +148,9 @@ var featureStatuses = map[string]map[string]metav1.ConditionStatus{
 		v1beta1.ReasonRaftStateCorrupt: metav1.ConditionFalse,
 		v1beta1.ReasonConsumerAhead:    metav1.ConditionFalse,
 	},
-	v1beta1.ConditionSettingsIgnored: {v1beta1.ReasonNoEffect: metav1.ConditionTrue},
-	v1beta1.ConditionSuspended:       {v1beta1.ReasonMaintenanceSuspended: metav1.ConditionTrue},
+	v1beta1.ConditionEphemeralStorage: {v1beta1.ReasonEmptyDirsKept: metav1.ConditionTrue},
+	v1beta1.ConditionSettingsIgnored:  {v1beta1.ReasonNoEffect: metav1.ConditionTrue},
+	v1beta1.ConditionSuspended:        {v1beta1.ReasonMaintenanceSuspended: metav1.ConditionTrue},
 	v1beta1.ConditionAccessRestricted: {
 		v1beta1.ReasonOtherNetworkPolicy: metav1.ConditionTrue,
 		v1beta1.ReasonNoLogins:           metav1.ConditionTrue,

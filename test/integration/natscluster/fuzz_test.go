@@ -140,6 +140,7 @@ func (d specGenerator) jetstream() any {
 		return map[string]any{d.One("maxMemoryStore", "maxFileStore").(string): d.Quantity()}
 	})
 
+	d.Maybe(jetstream, 4, "ephemeral", func() any { return d.One(true, false) })
 	d.Maybe(jetstream, 2, "volumeClaimTemplate", func() any {
 		claim := map[string]any{"resources": map[string]any{"requests": map[string]any{"storage": d.Quantity()}}}
 		d.Maybe(claim, 4, "accessModes", func() any {

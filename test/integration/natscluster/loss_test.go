@@ -245,7 +245,7 @@ func TestRestartAndForcedDeletionNameWhatTheyDiscard(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := withJetStream("demo", 1)
-	cluster.Spec.JetStream.VolumeClaimTemplate = nil
+	cluster.Spec.JetStream = &v1beta1.JetStream{Ephemeral: new(true)}
 
 	l.Add(cluster)
 	l.untilSteady("demo")

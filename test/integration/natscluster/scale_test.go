@@ -69,7 +69,7 @@ func TestScaleUp(t *testing.T) {
 			spec.Replicas = 3
 		})
 	l.expectBlocked("demo", v1beta1.ReasonReplacementBlocked,
-		[]string{"spec.jetstream.volumeClaimTemplate", "Revert the template"}, func(spec *v1beta1.NatsClusterSpec) {
+		[]string{"The storage in spec.jetstream", "Revert volumeClaimTemplate"}, func(spec *v1beta1.NatsClusterSpec) {
 			spec.JetStream.VolumeClaimTemplate.Spec.StorageClassName = new("other")
 		})
 	expectStoredMessages(t, l.clientURL("demo-4"))

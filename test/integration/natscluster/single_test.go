@@ -210,7 +210,7 @@ func TestRestartWithoutPVC(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := withJetStream("brief", 1)
-	cluster.Spec.JetStream = &v1beta1.JetStream{}
+	cluster.Spec.JetStream = &v1beta1.JetStream{Ephemeral: new(true)}
 
 	l.Add(cluster)
 	l.untilSteady("brief")

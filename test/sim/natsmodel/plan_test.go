@@ -38,6 +38,7 @@ var plannedEdits = []string{
 	"spec: {exporter: {enabled: true, image: {repository: exporter, tag: '1'}}}",
 	"spec: {monitor: {networkPolicy: false}}",
 	"spec: {service: {type: NodePort}}",
+	"spec: {service: {type: NodePort}, exposeWithoutLogins: true}",
 	"spec: {podTemplate: {metadata: {labels: {team: a}}}}",
 	"spec: {podTemplate: {spec: {priorityClassName: high}}}",
 	"spec: {podTemplate: {spec: {restartPolicy: Never}}}",

@@ -34,6 +34,9 @@ const (
 	// ConditionAccessRestricted describes what the NetworkPolicy means for clients. It is information, and no problem.
 	// It is absent if neither of its reasons applies.
 	ConditionAccessRestricted = "AccessRestricted"
+	// ConditionEphemeralStorage warns that JetStream runs on emptyDirs although the spec does not ask for them. It is
+	// absent otherwise.
+	ConditionEphemeralStorage = "EphemeralStorage"
 	// ConditionSuspended is True while spec.maintenance.suspended is. It is absent otherwise.
 	ConditionSuspended = "Suspended"
 	// ConditionDeleting explains why deletion of the NatsCluster is blocked. It is absent otherwise.
@@ -248,6 +251,9 @@ const (
 	// ReasonNoLogins means that only the network restricts the clients, which does not separate tenants.
 	ReasonNoLogins = "NoLogins"
 )
+
+// ReasonEmptyDirsKept is the reason of the EphemeralStorage condition.
+const ReasonEmptyDirsKept = "EmptyDirsKept"
 
 // ReasonSharedNode is the reason of the ReplicasColocated condition.
 const ReasonSharedNode = "SharedNode"

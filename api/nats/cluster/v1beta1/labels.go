@@ -43,6 +43,9 @@ const (
 	// AnnotationEquivalentClass records on a PVC the StorageClass in the spec, if admission would give a new PVC the
 	// class that this one has. The server is then not replaced.
 	AnnotationEquivalentClass = "cluster.nats.mikluko.io/equivalent-class"
+	// AnnotationLoginsChecked marks a Service of type LoadBalancer or NodePort whose ports required a login, or that
+	// spec.exposeWithoutLogins permitted. An open Service without it is older than that field, and stays.
+	AnnotationLoginsChecked = "cluster.nats.mikluko.io/logins-checked"
 	// AnnotationRecoveryRestart records on a StatefulSet the UID of a Pod that was deleted because it had not loaded its
 	// streams, or had run out of space. It prevents a second restart until the server has run for ten minutes.
 	AnnotationRecoveryRestart = "cluster.nats.mikluko.io/recovery-restart"

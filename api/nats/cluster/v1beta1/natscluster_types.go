@@ -67,6 +67,7 @@ type NatsClusterList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.staticAuth) || !has(self.auth)",message="set at most one of auth and staticAuth"
 // +kubebuilder:validation:XValidation:rule="!has(self.zones) || (has(self.jetstream) && self.replicas > 1)",message="zones requires jetstream and more than one server"
 // +kubebuilder:validation:XValidation:rule="!has(self.zones) || !has(self.gateway) || has(self.zones.spreadReplicas)",message="with a gateway, set zones.spreadReplicas: false until every member of the supercluster has zone tags, and then true; a meta leader that spreads replicas places no stream on a server without one"
+// +kubebuilder:validation:XValidation:rule="(has(self.exposeWithoutLogins) && self.exposeWithoutLogins) || !has(self.staticAuth) || !has(oldSelf.staticAuth) || !((has(self.service) && has(self.service.type) && self.service.type != 'ClusterIP' && !(has(self.tls) && has(self.tls.clientAuth))) || (has(self.websocket) && has(self.websocket.service) && has(self.websocket.service.type) && self.websocket.service.type != 'ClusterIP' && !(has(self.websocket.tls) && has(self.websocket.tls.clientAuth))) || (has(self.mqtt) && has(self.mqtt.service) && has(self.mqtt.service.type) && self.mqtt.service.type != 'ClusterIP' && !(has(self.mqtt.tls) && has(self.mqtt.tls.clientAuth)))) || ((has(oldSelf.staticAuth.users) && oldSelf.staticAuth.users.exists(u, has(u.anonymous) && u.anonymous)) || (has(oldSelf.staticAuth.accounts) && oldSelf.staticAuth.accounts.exists(a, has(a.users) && a.users.exists(u, has(u.anonymous) && u.anonymous)))) || !((has(self.staticAuth.users) && self.staticAuth.users.exists(u, has(u.anonymous) && u.anonymous)) || (has(self.staticAuth.accounts) && self.staticAuth.accounts.exists(a, has(a.users) && a.users.exists(u, has(u.anonymous) && u.anonymous))))",fieldPath=".staticAuth",reason=FieldValueForbidden,message="an anonymous user would be reachable through a Service of type LoadBalancer or NodePort; set exposeWithoutLogins to true to permit that"
 type NatsClusterSpec struct {
 	// version is the nats-server version and image tag, a semantic version of at least 2.15.0. An update can move up or
 	// down by one minor version and cannot change the major version. Changing it restarts the servers one at a time.
@@ -174,6 +175,12 @@ type NatsClusterSpec struct {
 	// clients, so a change between those and ClusterIP restarts the servers one at a time. Mutable.
 	// +optional
 	Service *ServiceTemplate `json:"service,omitempty"`
+
+	// exposeWithoutLogins permits a Service of type LoadBalancer or NodePort for a listener that admits clients without
+	// credentials. Anyone who reaches that Service can then use the cluster. By default, the controller refuses to create
+	// such a Service, or to remove the logins behind one. Mutable.
+	// +optional
+	ExposeWithoutLogins *bool `json:"exposeWithoutLogins,omitempty"`
 
 	// servicePorts adds further ports to the client Service, for clients that use one host name for all of them. The
 	// monitoring port has no authentication, so it is added only to a Service of type ClusterIP. Mutable.
@@ -334,6 +341,7 @@ type ServerImage struct {
 }
 
 // JetStream is the persistence layer of the servers.
+// +kubebuilder:validation:XValidation:rule="!has(self.ephemeral) || !self.ephemeral || !has(self.volumeClaimTemplate)",fieldPath=".ephemeral",message="ephemeral cannot be true beside a volumeClaimTemplate; remove one of them"
 type JetStream struct {
 	// domain separates this JetStream from those of hubs and leaf nodes. Setting it restarts the servers one at a time.
 	// It cannot be renamed.
@@ -349,17 +357,23 @@ type JetStream struct {
 	Limits JetStreamLimits `json:"limits,omitzero"`
 	// syncInterval is "always", which flushes to disk before each acknowledgement, or the time between flushes, such
 	// as 2m. A time speeds up publishers, but a power cut can lose the messages acknowledged since the last flush.
-	// Defaults to "always" with a volumeClaimTemplate, and to 2m without. Changing it restarts the servers one at a time.
+	// Defaults to "always" on PVCs, and to 2m on ephemeral storage. Changing it restarts the servers one at a time.
 	// +optional
 	// +kubebuilder:validation:MaxLength=7
 	// +kubebuilder:validation:Pattern=`^(always|[1-9][0-9]{0,4}(ms|s|m))?$`
 	SyncInterval string `json:"syncInterval,omitempty"`
-	// volumeClaimTemplate is the template for each server's JetStream PVC. By default, servers use an emptyDir and lose
-	// their data with the Pod. A larger storage request and changed metadata are applied to the PVCs in place. Other
-	// changes, or a StorageClass that cannot expand, replace the servers one at a time, which needs a system user
-	// and at least three servers.
+	// volumeClaimTemplate is the template for each server's JetStream PVC. By default, a new cluster gets PVCs of 10Gi
+	// in the default StorageClass, or larger ones if limits.maxFileStore needs that, and an existing cluster keeps its
+	// volumes. A larger storage request and changed metadata are applied to the PVCs in place. Other changes, or a
+	// StorageClass that cannot expand, replace the servers one at a time, which needs a system user and at least three
+	// servers.
 	// +optional
 	VolumeClaimTemplate *VolumeClaimTemplate `json:"volumeClaimTemplate,omitempty"`
+	// ephemeral set to true stores the streams in an emptyDir, so that each server loses its data with its Pod. false
+	// asks for PVCs. If it is unset, a new cluster gets PVCs, and a cluster that runs on emptyDirs stays on them. A
+	// change between the two kinds of storage replaces the servers, like a change of volumeClaimTemplate.
+	// +optional
+	Ephemeral *bool `json:"ephemeral,omitempty"`
 	// encryption encrypts the stored data. Disabled by default. Adding it restarts the servers one at a time, and each
 	// encrypts its existing data. The controller blocks removing it from servers with PVCs.
 	// +optional

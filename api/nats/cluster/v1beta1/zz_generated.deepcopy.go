@@ -557,6 +557,11 @@ func (in *JetStream) DeepCopyInto(out *JetStream) {
 		*out = new(VolumeClaimTemplate)
 		(*in).DeepCopyInto(*out)
 	}
+	if in.Ephemeral != nil {
+		in, out := &in.Ephemeral, &out.Ephemeral
+		*out = new(bool)
+		**out = **in
+	}
 	if in.Encryption != nil {
 		in, out := &in.Encryption, &out.Encryption
 		*out = new(JetStreamEncryption)
@@ -991,6 +996,11 @@ func (in *NatsClusterSpec) DeepCopyInto(out *NatsClusterSpec) {
 		in, out := &in.Service, &out.Service
 		*out = new(ServiceTemplate)
 		(*in).DeepCopyInto(*out)
+	}
+	if in.ExposeWithoutLogins != nil {
+		in, out := &in.ExposeWithoutLogins, &out.ExposeWithoutLogins
+		*out = new(bool)
+		**out = **in
 	}
 	if in.ServicePorts != nil {
 		in, out := &in.ServicePorts, &out.ServicePorts

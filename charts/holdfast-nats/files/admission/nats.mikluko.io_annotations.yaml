@@ -78,6 +78,7 @@ spec:
         'cluster.nats.mikluko.io/fence',
         'cluster.nats.mikluko.io/history',
         'cluster.nats.mikluko.io/leaf-remotes',
+        'cluster.nats.mikluko.io/logins-checked',
         'cluster.nats.mikluko.io/predecessor',
         'cluster.nats.mikluko.io/predecessor-resolver',
         'cluster.nats.mikluko.io/preloads',

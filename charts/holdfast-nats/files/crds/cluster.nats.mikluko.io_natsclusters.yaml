@@ -583,6 +583,12 @@ spec:
                         type: object
                     type: object
                 type: object
+              exposeWithoutLogins:
+                description: |-
+                  exposeWithoutLogins permits a Service of type LoadBalancer or NodePort for a listener that admits clients without
+                  credentials. Anyone who reaches that Service can then use the cluster. By default, the controller refuses to create
+                  such a Service, or to remove the logins behind one. Mutable.
+                type: boolean
               extraConfig:
                 description: |-
                   extraConfig adds nats-server settings. Changing it, or its Secret, restarts the servers one at a time. The rollout
@@ -1042,6 +1048,12 @@ spec:
                     required:
                     - keySecretRef
                     type: object
+                  ephemeral:
+                    description: |-
+                      ephemeral set to true stores the streams in an emptyDir, so that each server loses its data with its Pod. false
+                      asks for PVCs. If it is unset, a new cluster gets PVCs, and a cluster that runs on emptyDirs stays on them. A
+                      change between the two kinds of storage replaces the servers, like a change of volumeClaimTemplate.
+                    type: boolean
                   limits:
                     description: |-
                       limits overrides the per-server storage limits that are derived from the memory limit and PVC size. An increase
@@ -1086,16 +1098,17 @@ spec:
                     description: |-
                       syncInterval is "always", which flushes to disk before each acknowledgement, or the time between flushes, such
                       as 2m. A time speeds up publishers, but a power cut can lose the messages acknowledged since the last flush.
-                      Defaults to "always" with a volumeClaimTemplate, and to 2m without. Changing it restarts the servers one at a time.
+                      Defaults to "always" on PVCs, and to 2m on ephemeral storage. Changing it restarts the servers one at a time.
                     maxLength: 7
                     pattern: ^(always|[1-9][0-9]{0,4}(ms|s|m))?$
                     type: string
                   volumeClaimTemplate:
                     description: |-
-                      volumeClaimTemplate is the template for each server's JetStream PVC. By default, servers use an emptyDir and lose
-                      their data with the Pod. A larger storage request and changed metadata are applied to the PVCs in place. Other
-                      changes, or a StorageClass that cannot expand, replace the servers one at a time, which needs a system user
-                      and at least three servers.
+                      volumeClaimTemplate is the template for each server's JetStream PVC. By default, a new cluster gets PVCs of 10Gi
+                      in the default StorageClass, or larger ones if limits.maxFileStore needs that, and an existing cluster keeps its
+                      volumes. A larger storage request and changed metadata are applied to the PVCs in place. Other changes, or a
+                      StorageClass that cannot expand, replace the servers one at a time, which needs a system user and at least three
+                      servers.
                     properties:
                       metadata:
                         description: metadata adds labels and annotations to the PVCs,
@@ -1318,6 +1331,11 @@ spec:
                     - spec
                     type: object
                 type: object
+                x-kubernetes-validations:
+                - fieldPath: .ephemeral
+                  message: ephemeral cannot be true beside a volumeClaimTemplate;
+                    remove one of them
+                  rule: '!has(self.ephemeral) || !self.ephemeral || !has(self.volumeClaimTemplate)'
               lameDuck:
                 description: |-
                   lameDuck sets how fast a stopping server disconnects its clients, which determines the duration of a rollout or
@@ -4087,6 +4105,27 @@ spec:
                 member of the supercluster has zone tags, and then true; a meta leader
                 that spreads replicas places no stream on a server without one'
               rule: '!has(self.zones) || !has(self.gateway) || has(self.zones.spreadReplicas)'
+            - fieldPath: .staticAuth
+              message: an anonymous user would be reachable through a Service of type
+                LoadBalancer or NodePort; set exposeWithoutLogins to true to permit
+                that
+              reason: FieldValueForbidden
+              rule: (has(self.exposeWithoutLogins) && self.exposeWithoutLogins) ||
+                !has(self.staticAuth) || !has(oldSelf.staticAuth) || !((has(self.service)
+                && has(self.service.type) && self.service.type != 'ClusterIP' && !(has(self.tls)
+                && has(self.tls.clientAuth))) || (has(self.websocket) && has(self.websocket.service)
+                && has(self.websocket.service.type) && self.websocket.service.type
+                != 'ClusterIP' && !(has(self.websocket.tls) && has(self.websocket.tls.clientAuth)))
+                || (has(self.mqtt) && has(self.mqtt.service) && has(self.mqtt.service.type)
+                && self.mqtt.service.type != 'ClusterIP' && !(has(self.mqtt.tls) &&
+                has(self.mqtt.tls.clientAuth)))) || ((has(oldSelf.staticAuth.users)
+                && oldSelf.staticAuth.users.exists(u, has(u.anonymous) && u.anonymous))
+                || (has(oldSelf.staticAuth.accounts) && oldSelf.staticAuth.accounts.exists(a,
+                has(a.users) && a.users.exists(u, has(u.anonymous) && u.anonymous))))
+                || !((has(self.staticAuth.users) && self.staticAuth.users.exists(u,
+                has(u.anonymous) && u.anonymous)) || (has(self.staticAuth.accounts)
+                && self.staticAuth.accounts.exists(a, has(a.users) && a.users.exists(u,
+                has(u.anonymous) && u.anonymous))))
           status:
             default:
               observedGeneration: 0

@@ -34,7 +34,7 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 			v1beta1.ConditionReady, v1beta1.ConditionProgressing, v1beta1.ConditionStoragePressure, v1beta1.ConditionDeleting,
 			v1beta1.ConditionGatewaysConnected, v1beta1.ConditionLeafnodesConnected, v1beta1.ConditionMonitoringReady,
 			v1beta1.ConditionCARotation, v1beta1.ConditionSettingsIgnored, v1beta1.ConditionSuspended,
-			v1beta1.ConditionAccessRestricted,
+			v1beta1.ConditionAccessRestricted, v1beta1.ConditionEphemeralStorage,
 		},
 		Warnings: []string{
 			v1beta1.ReasonReconcileFailed, v1beta1.ReasonInvalidSpec, v1beta1.ReasonScaleDownBlocked,
@@ -48,7 +48,7 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 			v1beta1.ReasonNeededForQuorum, v1beta1.ReasonEncryptionKeyChanged,
 			v1beta1.ReasonAwaitingConfirmation, v1beta1.ReasonNoEffect, v1beta1.ReasonZoneUnknown,
 			v1beta1.ReasonAccountInUse, v1beta1.ReasonAccountsNotLoaded, v1beta1.ReasonAccountAlmostFull,
-			v1beta1.ReasonExporterTooSmall, v1beta1.ReasonConsumerLimitNear,
+			v1beta1.ReasonExporterTooSmall, v1beta1.ReasonConsumerLimitNear, v1beta1.ReasonEmptyDirsKept,
 		},
 	},
 }
@@ -80,7 +80,15 @@ func (r *reconciliation) journalRepair(ctx context.Context, journal *v1beta1.Rep
 		r.cluster.Status = next
 		return nil
 	}
-	return kind.Write(ctx, r.Client, r.Events, r.cluster, &r.cluster.Status, next)
+	return r.storeStatus(ctx, next)
+}
+
+// storeStatus writes the status if it changed. It keeps the resolved storage, which the response would replace.
+func (r *reconciliation) storeStatus(ctx context.Context, next v1beta1.NatsClusterStatus) error {
+	resolved := r.cluster.Spec.JetStream.DeepCopy()
+	err := kind.Write(ctx, r.Client, r.Events, r.cluster, &r.cluster.Status, next)
+	r.cluster.Spec.JetStream = resolved
+	return err
 }
 
 func (r *reconciliation) journalRollout(ctx context.Context, result rollout.Result) error {
@@ -159,7 +167,7 @@ func (r *reconciliation) writeStatus(ctx context.Context, report status.Report) 
 	diskWarnings := describeDiskChanges(r.cluster, next)
 	removals := slices.Clone(r.cluster.Status.Removals)
 	reported := replicas.Entries(r.cluster.Status)
-	if err := kind.Write(ctx, r.Client, r.Events, r.cluster, &r.cluster.Status, next); err != nil {
+	if err := r.storeStatus(ctx, next); err != nil {
 		return err
 	}
 

@@ -282,7 +282,7 @@ func (r *reconciliation) readEncryptionKeys(ctx context.Context) outcome.Outcome
 }
 
 // checkSpec renders the spec without certificates, and stops if it is invalid or unsafe for the existing servers.
-func (r *reconciliation) checkSpec(context.Context) outcome.Outcome {
+func (r *reconciliation) checkSpec(ctx context.Context) outcome.Outcome {
 	rendered, out := workload.Render(r.snap, r.input, certificates.Result{})
 	if out.Stops() {
 		return out
@@ -290,8 +290,10 @@ func (r *reconciliation) checkSpec(context.Context) outcome.Outcome {
 	r.generatesUsers = rendered.GeneratesUsers
 
 	plan := r.planWorkloads(r.snap, *rendered)
-	blocker := step.First(plan.Blocker, r.zones.Check(r.snap))
-	return step.Block(blocker)
+	if blocker := step.First(plan.Blocker, r.zones.Check(r.snap)); blocker.Blocks() {
+		return step.Block(blocker)
+	}
+	return workload.CheckExposure(ctx, r.Live, r.cluster, *rendered)
 }
 
 // planWorkloads returns the servers to create, or the first check that blocks the spec.

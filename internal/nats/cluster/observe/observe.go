@@ -459,6 +459,8 @@ func (s Server) WhyNotServing() string {
 		return fmt.Sprintf("Pod %s is shutting down", pod.Name)
 	case s.MissingSecret != "":
 		return fmt.Sprintf("Pod %s is not Ready: Secret %s does not exist", pod.Name, s.MissingSecret)
+	case s.LacksStorageClass():
+		return fmt.Sprintf("PVC %s is unbound, because Kubernetes has no default StorageClass", s.PVC.Name)
 	case !s.ready():
 		return msgfmt.Because(fmt.Sprintf("Pod %s is not Ready", pod.Name), cmp.Or(s.Cause, pods.NotReadyReason(pod)))
 	}

@@ -45,11 +45,17 @@ func (o *Observer) extraQueryTime() time.Duration { return o.QueryTime / 2 }
 
 // Snapshot reads the servers' objects and queries the servers. For a cluster that is being deleted, it bypasses reader
 // and also reads objects by name, so that a stale cache or a missing label cannot release the finalizer.
+//
+// It applies ResolveStorage to o.Cluster.
 func (o *Observer) Snapshot(ctx context.Context, reader client.Reader) Snapshot {
+	servers := o.withPVCs(ctx, o.read(ctx, reader))
+	ResolveStorage(o.Cluster, servers)
+	return o.snapshot(ctx, servers)
+}
+
+func (o *Observer) read(ctx context.Context, reader client.Reader) fact.Fact[Servers] {
 	if o.Cluster.DeletionTimestamp.IsZero() {
-		servers := Read(ctx, reader, o.OwnerID, o.Cluster)
-		servers = o.withPVCs(ctx, servers)
-		return o.snapshot(ctx, servers)
+		return Read(ctx, reader, o.OwnerID, o.Cluster)
 	}
 
 	names := render.ServerNames(o.Cluster)
@@ -59,9 +65,7 @@ func (o *Observer) Snapshot(ctx context.Context, reader client.Reader) Snapshot 
 		}
 	}
 
-	servers := ReadNamed(ctx, o.Live, o.OwnerID, o.Cluster, names)
-	servers = o.withPVCs(ctx, servers)
-	return o.snapshot(ctx, servers)
+	return ReadNamed(ctx, o.Live, o.OwnerID, o.Cluster, names)
 }
 
 func (o *Observer) withPVCs(ctx context.Context, read fact.Fact[Servers]) fact.Fact[Servers] {

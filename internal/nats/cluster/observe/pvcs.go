@@ -228,7 +228,8 @@ func mayLackPVCs(cluster *v1beta1.NatsCluster, servers Servers) bool {
 	isNew := HasNoStatus(cluster) || len(existing) == 0
 	hasRemovals := len(status.LeftoverPVCs) > 0 || len(status.Removals) > 0
 	existingLacksPVC := slices.ContainsFunc(existing, func(s Server) bool { return s.HistoryHolder() == nil })
-	plannedLacksPVC := js.VolumeClaimTemplate != nil &&
+	wantsPVCs := js.VolumeClaimTemplate != nil || impliedPVC(cluster, servers) != nil
+	plannedLacksPVC := wantsPVCs &&
 		slices.ContainsFunc(render.ServerNames(cluster), func(name string) bool { return servers.Get(name).PVC == nil })
 	return isNew || hasRemovals || existingLacksPVC || plannedLacksPVC
 }

@@ -1,7 +1,6 @@
 package render
 
 import (
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -28,6 +27,5 @@ func (p *plan) planAdvertising() {
 
 // isExternal reports whether clients can reach the Service from outside Kubernetes.
 func isExternal(service *v1beta1.ServiceTemplate) bool {
-	kind := ptr.Deref(service, v1beta1.ServiceTemplate{}).Type
-	return kind == corev1.ServiceTypeLoadBalancer || kind == corev1.ServiceTypeNodePort
+	return IsExternalType(ptr.Deref(service, v1beta1.ServiceTemplate{}).Type)
 }

@@ -14,11 +14,11 @@ func syncInterval(jetStream *v1beta1.JetStream) string {
 
 // Risks states what the cluster's settings can lose in a power cut.
 func Risks(cluster *v1beta1.NatsCluster) []string {
-	switch jetStream := cluster.Spec.JetStream; {
+	switch jetStream := AssumeStorage(cluster).Spec.JetStream; {
 	case jetStream == nil:
 		return nil
 	case jetStream.VolumeClaimTemplate == nil:
-		return []string{"Without jetstream.volumeClaimTemplate, a power cut can lose all messages"}
+		return []string{"On ephemeral storage, a power cut can lose all messages"}
 	case syncInterval(jetStream) != syncAlways:
 		return []string{"With jetstream.syncInterval set, a power cut can lose the messages acknowledged in the last " +
 			jetStream.SyncInterval + ", and leave replicas that differ"}

@@ -16,7 +16,7 @@ func TestClusterFlushesOrStatesTheRisk(t *testing.T) {
 		{spec: v1beta1.JetStream{VolumeClaimTemplate: pvc}, interval: "always"},
 		{spec: v1beta1.JetStream{VolumeClaimTemplate: pvc, SyncInterval: "always"}, interval: "always"},
 		{spec: v1beta1.JetStream{VolumeClaimTemplate: pvc, SyncInterval: "10s"}, interval: "10s", risk: "the last 10s"},
-		{spec: v1beta1.JetStream{}, risk: "all messages"},
+		{spec: v1beta1.JetStream{Ephemeral: new(true)}, risk: "all messages"},
 	} {
 		risk := strings.Join(Risks(&v1beta1.NatsCluster{Spec: v1beta1.NatsClusterSpec{JetStream: &c.spec}}), "")
 		got := syncInterval(&c.spec)

@@ -114,6 +114,8 @@ func (p *plan) planSections(in Input) error {
 	if err := p.planAccounts(in, secret); err != nil {
 		return err
 	}
+
+	p.secretSettings = secret
 	if spec.ExtraConfig.SecretKeyRef.Name != "" || len(secret) > 0 || p.keys != (Keys{}) {
 		p.planSecretFile(secret)
 	}

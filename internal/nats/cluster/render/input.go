@@ -136,6 +136,8 @@ type Output struct {
 	ListenerTLS map[string]*Certificate
 	// Optional are the Services and Secrets of optional features.
 	Optional []client.Object
+	// External points to the Services in Shared and Optional that clients can reach from outside Kubernetes.
+	External []ExternalService
 	// KeyFingerprints identifies the servers' encryption keys.
 	KeyFingerprints Keys
 	// Authenticated is true if accounts come from JWTs.

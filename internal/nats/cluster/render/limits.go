@@ -175,19 +175,23 @@ func ephemeralLimit(spec v1beta1.NatsClusterSpec) (int64, error) {
 	return min(containerLimit, volumeLimit), nil
 }
 
-// sizeLimit returns the data volume's size in a partial Pod spec, or nil. mergePod reports invalid specs.
-func sizeLimit(patch *runtime.RawExtension) *resource.Quantity {
+// partialPod decodes a partial Pod spec. It returns an empty one for an invalid spec, which mergePod reports.
+func partialPod(patch *runtime.RawExtension) corev1.PodSpec {
 	raw, _, err := patchOf(patch)
 	if err != nil {
-		return nil
+		return corev1.PodSpec{}
 	}
 
 	var pod corev1.PodSpec
 	if err := json.Unmarshal(raw, &pod); err != nil {
-		return nil
+		return corev1.PodSpec{}
 	}
+	return pod
+}
 
-	for _, volume := range pod.Volumes {
+// sizeLimit returns the data volume's size in a partial Pod spec, or nil.
+func sizeLimit(patch *runtime.RawExtension) *resource.Quantity {
+	for _, volume := range partialPod(patch).Volumes {
 		if volume.Name == volumeData && volume.EmptyDir != nil {
 			return volume.EmptyDir.SizeLimit
 		}

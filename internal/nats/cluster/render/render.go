@@ -8,6 +8,7 @@ package render
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -51,6 +52,8 @@ type plan struct {
 	preloads map[string]string
 	// sections is merged over each server's config.
 	sections object
+	// secretSettings are the settings of the extra configuration that are stored in a Secret.
+	secretSettings object
 	// secrets have the files of leaf remotes and of the extra configuration. extraKey is the Secret key of the extra
 	// configuration, or "".
 	secrets  []client.Object
@@ -153,9 +156,12 @@ func Render(in Input) (Output, error) {
 		}
 	}
 
+	shared := sharedObjects(p)
+	services := listenerServices(p)
 	return Output{
 		Revision:     revision,
-		Shared:       sharedObjects(p),
+		Shared:       shared,
+		External:     p.externalServices(slices.Concat(shared, services)),
 		Servers:      servers,
 		ScrubImage:   in.scrubImage(),
 		Limits:       p.lowestLimits().effective(),
@@ -164,7 +170,7 @@ func Render(in Input) (Output, error) {
 		ClientTLS:    p.clientTLS,
 		RoutesTLS:    p.routesTLS,
 		ListenerTLS:  p.listenerTLS,
-		Optional:     append(listenerServices(p), p.secrets...),
+		Optional:     append(services, p.secrets...),
 		ImageSource:  in.Defaults.ImageSource,
 
 		KeyFingerprints:    p.keys.Fingerprints(),

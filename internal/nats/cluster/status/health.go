@@ -231,6 +231,8 @@ func serverRemedies(r Report, names []string) []wait.Remedy {
 	case server.Pod == nil:
 		return []wait.Remedy{wait.Do("Correct the spec, or the quota or policy that refuses the Pod",
 			"kubectl", "describe", "statefulset", server.Name, "-n", namespace)}
+	case server.LacksStorageClass():
+		return storageClassRemedies(r)
 	case server.RefusedRetiredDisk() && server.PVC != nil:
 		return retiredDiskRemedies(r, server)
 	case server.FoundOtherDisk():

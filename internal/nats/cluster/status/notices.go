@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
 
-// notices returns the CARotation, SettingsIgnored and AccessRestricted conditions that apply.
+// notices returns the CARotation, SettingsIgnored, AccessRestricted and EphemeralStorage conditions that apply.
 func notices(r Report, waits common.Waits) (conditions []metav1.Condition) {
 	if rotations := wait.Of(waits, opCARotation); len(rotations) > 0 {
 		conditions = append(conditions, fromWaits(v1beta1.ConditionCARotation, metav1.ConditionTrue, rotations))
@@ -41,7 +41,7 @@ func notices(r Report, waits common.Waits) (conditions []metav1.Condition) {
 	if access != nil {
 		conditions = append(conditions, *access)
 	}
-	return conditions
+	return append(conditions, ephemeralStorage(r)...)
 }
 
 // missingSidecars returns a clause about the servers whose files cannot be verified, unless a rollout is about to give

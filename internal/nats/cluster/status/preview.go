@@ -39,7 +39,7 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 	case r.Rendered == nil: // the deletion has released the servers
 		steps.Discard(deletion.CauseForced, r.Deletion.Loss)
 	case len(snap.Known().Existing()) == 0:
-		steps.Add(preview.Create, "", plannedNames(r)...)
+		steps.Add(preview.Create, describeNewStorage(r.Cluster), plannedNames(r)...)
 	case len(r.Waiting) > 0:
 		steps.Note(preview.Unknown, "A certificate must be issued first. Mounting a new Secret restarts the servers.")
 		steps.Discard("the servers may restart", disruption.TotalLoss(snap, disruption.Gated))
@@ -51,6 +51,7 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 	default:
 		steps.Add(preview.Create, "", slices.Concat(r.Workload.Create, r.Workload.Terminating)...)
 		steps.Note(preview.Wait, wait.Describe(r.Workload.Held))
+		steps.Note(preview.Caution, describeKeptEmptyDirs(r))
 		return slices.Concat(steps, previewVolumes(r.Expansion), previewRollout(r), previewRemoval(r), previewRepair(r))
 	}
 	return steps

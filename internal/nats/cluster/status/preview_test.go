@@ -49,7 +49,7 @@ func TestPreviewStatesEveryLoss(t *testing.T) {
 		pod := &corev1.Pod{}
 		cluster.Name = "q"
 		cluster.Spec.Replicas = 1
-		cluster.Spec.JetStream = &v1beta1.JetStream{}
+		cluster.Spec.JetStream = &v1beta1.JetStream{Ephemeral: new(true)}
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: observe.Container, RestartCount: 1}}
 		r := Report{
 			Cluster: cluster, Rendered: &render.Output{}, Rollout: &rollout.Plan{},
@@ -66,7 +66,7 @@ func TestPreviewStatesEveryLoss(t *testing.T) {
 
 func TestPreviewOfASuspensionNamesMemoryStreamsDespiteABlocker(t *testing.T) {
 	cluster := &v1beta1.NatsCluster{}
-	cluster.Spec.JetStream = &v1beta1.JetStream{}
+	cluster.Spec.JetStream = &v1beta1.JetStream{Ephemeral: new(true)}
 	cluster.Spec.Maintenance.Suspended = new(true)
 
 	process := settled.ServerFacts{Streams: []settled.StoredStream{{Account: "A", Name: "M", Memory: true}}}

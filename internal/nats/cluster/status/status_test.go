@@ -48,7 +48,7 @@ func server(name string, isReady bool) observe.Server {
 func healthy(changes ...func(*Report)) Report {
 	cluster := &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Name: "demo", Namespace: "apps", Generation: 7}}
 	cluster.Spec.Replicas = 3
-	cluster.Spec.JetStream = &v1beta1.JetStream{}
+	cluster.Spec.JetStream = &v1beta1.JetStream{Ephemeral: new(true)}
 
 	r := Report{
 		Cluster: cluster,

@@ -50,6 +50,10 @@ func Run(
 		return result, outcome.Retry(step.WhenBusy, plan.Unknown)
 	}
 
+	if err := delayExposure(ctx, env.Live, snap, rendered); err != nil {
+		return result, step.Fail(snap.Cluster, err)
+	}
+
 	conflicts, err := findNeighbours(ctx, env, snap, rendered)
 	if err != nil {
 		return result, step.Fail(snap.Cluster, err)

@@ -365,8 +365,8 @@ func checkPVCTemplate(in Input, servers observe.Servers) wait.Wait {
 		return wait.Wait{}
 	}
 
-	return gateReplaceable.Closedf("spec.jetstream.volumeClaimTemplate differs from the template of %s, but %s",
-		msgfmt.Names(differ), in.CannotReplace).With(wait.EditSpec("Revert the template to cancel"),
+	return gateReplaceable.Closedf("The storage in spec.jetstream differs from that of %s, but %s",
+		msgfmt.Names(differ), in.CannotReplace).With(wait.EditSpec("Revert volumeClaimTemplate or ephemeral to cancel"),
 		wait.Do(`To change only the StorageClass, follow the guide "Move a volume to another StorageClass"`))
 }
 

@@ -418,8 +418,8 @@ func TestDecide(t *testing.T) {
 		"another PVC template": {
 			world: newInput(2, jetStreamOn, server(0), server(1, func(s *observe.Server) { s.StatefulSet = set("d2") })),
 			want: blocker(v1beta1.ReasonReplacementBlocked,
-				"spec.jetstream.volumeClaimTemplate differs from the template of demo-1, but no credentials. "+
-					"Revert the template to cancel. "+
+				"The storage in spec.jetstream differs from that of demo-1, but no credentials. "+
+					"Revert volumeClaimTemplate or ephemeral to cancel. "+
 					`To change only the StorageClass, follow the guide "Move a volume to another StorageClass".`),
 		},
 		"five surplus servers are all listed": {

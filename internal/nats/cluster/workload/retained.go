@@ -163,7 +163,7 @@ func checkRetainedPVCs(in Input, servers observe.Servers) wait.Wait {
 		}
 		if len(templates) == 0 {
 			return gateReplaceable.Closedf("Retained PVC %s may have streams, but the servers would not use it",
-				server.PVC.Name).With(wait.EditSpec("Set spec.jetstream.volumeClaimTemplate"), step.StartEmpty)
+				server.PVC.Name).With(wait.EditSpec("Remove the ephemeral storage from the spec"), step.StartEmpty)
 		}
 
 		hasClass := server.PVC.Spec.StorageClassName

@@ -47,6 +47,7 @@ func restoreStatus(ctx context.Context, env step.Env, snap observe.Snapshot, sha
 		}
 	}
 
+	written.Spec = cluster.Spec // the response lacks what observe.ResolveStorage has filled in
 	*cluster = *written
 	return nil
 }

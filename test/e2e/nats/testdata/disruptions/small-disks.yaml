@@ -9,6 +9,7 @@ spec:
   replicas: 3
   exporter: {enabled: false}
   jetstream:
+    ephemeral: true
     limits: {maxFileStore: 1Gi}
   podTemplate:
     spec:
