@@ -202,9 +202,8 @@ func (f *operatorFixture) expectBlockers() {
 		gomega.ContainSubstring("adminTokenSecretRef.optional")))
 	f.Expect(fmt.Sprint(plan.Notes)).To(gomega.ContainSubstring("stay valid: of-the-user"))
 	f.Expect(plan.Manifests).To(gomega.HaveLen(1))
-	f.Expect(fmt.Sprint(plan.Notes)).To(gomega.ContainSubstring("With storage.dataFsync off"))
-	f.Expect(plan.Manifests[0].Spec).To(gomega.HaveKeyWithValue("storage", gomega.And(
-		gomega.HaveKeyWithValue("dataFsync", false), gomega.HaveKeyWithValue("metadataAutoSnapshotInterval", "never"))))
+	f.Expect(fmt.Sprint(plan.Notes)).To(gomega.ContainSubstring("gets flushing of metadata and data"))
+	f.Expect(fmt.Sprint(plan.Manifests[0].Spec)).NotTo(gomega.MatchRegexp("Fsync|metadataAutoSnapshotInterval"))
 }
 
 func (f *operatorFixture) expectSurroundings(expect func(blocker string)) {

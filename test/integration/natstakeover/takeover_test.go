@@ -173,7 +173,8 @@ func TestStandaloneRelease(t *testing.T) {
 
 	// kubectl apply removes only the fields that this record has.
 	cluster := env.Get(f, name, &v1beta1.NatsCluster{})
-	f.Expect(cluster.Annotations[corev1.LastAppliedConfigAnnotation]).To(gomega.ContainSubstring(`"syncInterval"`))
+	f.Expect(cluster.Annotations[corev1.LastAppliedConfigAnnotation]).To(gomega.ContainSubstring(`"maxFileStore"`))
+	f.Expect(cluster.Spec.JetStream.SyncInterval).To(gomega.BeEmpty(), "flushing is on")
 
 	t.Log("Automatic recovery can still locate a volume whose driver has its own topology key")
 	pvc := env.Get(f, "data-"+name+"-0-0", &corev1.PersistentVolumeClaim{})

@@ -311,17 +311,16 @@ func (c *cluster) pinAll(plan *takeover.Plan) {
 	addManifest(plan, before, c.pinned)
 }
 
-// pinDurability keeps Garage's own defaults for flushing and snapshots, as garage-operator does.
+// pinDurability adds the settings that takeover.Plan.AdoptDurability makes to the manifest.
 func (c *cluster) pinDurability(plan *takeover.Plan) {
 	nodes := lists.Map(c.members, func(m *member) *v1beta1.GarageNode { return m.node })
 	before := fieldsOf(&c.Spec.Storage)
-	render.KeepGarageDefaults(&c.Spec.Storage, nodes...)
+	plan.AdoptDurability(c.Namespace+"/"+c.Name, c.GarageCluster, nodes...)
 	for name, value := range fieldsOf(&c.Spec.Storage) {
 		if before[name] == nil {
 			_ = unstructured.SetNestedField(c.pinned.Object, value, "spec", "storage", name) // the parents are objects
 		}
 	}
-	plan.NoteRisks(c.Namespace+"/"+c.Name, render.Risks(c.GarageCluster, nodes...))
 }
 
 // pin sets the image and the security contexts where Holdfast's defaults would replace those of the running Pod.

@@ -213,8 +213,9 @@ func (c *conversion) convertDirectories() {
 	}
 
 	c.spec.Storage.MetadataSnapshotsDir = snapshots
-	render.KeepGarageDefaults(&c.spec.Storage)
-	c.plan.NoteRisks(c.set.Name, render.Risks(c.cluster()))
+	cluster := c.cluster()
+	c.plan.AdoptDurability(c.set.Name, cluster)
+	c.spec.Storage = cluster.Spec.Storage
 }
 
 // claimAt returns the volume claim template whose root is mounted at dir, or "". It marks that mount as used.

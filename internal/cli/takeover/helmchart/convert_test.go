@@ -149,16 +149,13 @@ storage:
   claimNames: {metadata: "meta-s3-garage-{ordinal}", data: "data-s3-garage-{ordinal}"}
   metadata: {size: 1Gi, storageClassName: fast}
   data: {size: 1Gi, storageClassName: fast}
-  metadataFsync: false
-  dataFsync: false
-  metadataAutoSnapshotInterval: never
   podLabels: {team: a}
   securityContext: {runAsUser: 1000}
   containerSecurityContext: {}
 `), decode[any](t, string(text))); diff != "" {
 		t.Errorf("spec (-want +got):\n%s", diff)
 	}
-	if notes := fmt.Sprint(c.plan.Notes); strings.Count(notes, "keeps a risky setting") != 3 {
+	if notes := fmt.Sprint(c.plan.Notes); !strings.Contains(notes, "of the write throughput") {
 		t.Errorf("notes: %s", notes)
 	}
 

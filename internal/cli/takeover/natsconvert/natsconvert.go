@@ -205,6 +205,17 @@ func (c *conversion) checkCluster() {
 			"later: %s", rendered.NoSystemUser)
 	}
 
+	if slices.ContainsFunc(rendered.External, func(service render.ExternalService) bool { return len(service.Open) > 0 }) {
+		c.spec.ExposeWithoutLogins = new(true)
+		c.plan.Note("Service %s admits clients from outside Kubernetes without a login. It stays open, with "+
+			"exposeWithoutLogins in the manifest. To close it, see docs/how-to/nats-auth.md", c.name)
+	}
+
+	if jetStream := c.spec.JetStream; jetStream != nil && jetStream.SyncInterval == "" {
+		c.plan.Note("Flushing is turned on, so that a power cut loses no acknowledged message. In our benchmarks, that " +
+			"left 36%% to 48%% of the write throughput. To keep it off, first set " +
+			"config.jetstream.merge.sync_interval to 2m with helm upgrade. See docs/how-to/power-cuts.md")
+	}
 	for _, risk := range render.Risks(c.Cluster) {
 		c.plan.Note("NatsCluster %s keeps a risky setting. %s. See docs/how-to/power-cuts.md", c.name, risk)
 	}

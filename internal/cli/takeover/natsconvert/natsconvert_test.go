@@ -109,6 +109,34 @@ func TestPublishedMonitoringPortBlocks(t *testing.T) {
 	}
 }
 
+func TestFlushingIsOnUnlessTheReleaseTurnedItOff(t *testing.T) {
+	for settings, want := range map[string]struct{ interval, note string }{
+		"": {note: "of the write throughput"},
+		`jetstream {store_dir: /data, sync_interval: "2m"}`: {interval: "2m", note: "keeps a risky setting"},
+	} {
+		var plan takeover.Plan
+		result := natsconvert.Convert(newRelease(t, settings), &plan)
+
+		if got := result.Cluster.Spec.JetStream.SyncInterval; got != want.interval {
+			t.Errorf("%q: syncInterval = %q, want %q", settings, got, want.interval)
+		}
+		if got := fmt.Sprint(plan.Notes); !strings.Contains(got, want.note) {
+			t.Errorf("%q: notes = %s, want %q", settings, got, want.note)
+		}
+	}
+}
+
+func TestOpenLoadBalancerStays(t *testing.T) {
+	for settings, want := range map[string]bool{"": true, "authorization {user: a, password: b}": false} {
+		release := newRelease(t, settings)
+		release.Services[0].Spec.Type = corev1.ServiceTypeLoadBalancer
+
+		if got := convert(t, release).Cluster.Spec.ExposeWithoutLogins != nil; got != want {
+			t.Errorf("%q: exposeWithoutLogins = %t, want %t", settings, got, want)
+		}
+	}
+}
+
 func server(release *natsconvert.Release) *corev1.Container {
 	return &release.StatefulSet.Spec.Template.Spec.Containers[0]
 }
@@ -130,7 +158,6 @@ func jsonOf(value any) string {
 
 func TestSettingsAreKept(t *testing.T) {
 	for settings, want := range map[string]string{
-		"":                           `"syncInterval":"2m"`,
 		"max_payload: 8MB":           `"maxPayload":"8Mi"`,
 		"DEBUG: true":                `"inline":{"debug":true}`,
 		"N = 7\nping_max: $N":        `"inline":{"ping_max":7}`,

@@ -1,7 +1,6 @@
 package natsconvert
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -195,16 +194,18 @@ func (c *conversion) convertJetStream(config *section) {
 	c.keepUnchanged(block, "jetstream")
 }
 
-// takeSyncInterval returns the time between flushes. It spells out the default of nats-server, because ours differs.
+// takeSyncInterval returns the time between flushes. It returns "" if the release sets none, which turns flushing on.
 func takeSyncInterval(jetStream *section) string {
 	names := []string{"sync_interval", "sync"}
-	interval := cmp.Or(jetStream.duration(names...), 2*time.Minute)
+	interval := jetStream.duration(names...)
 	if strings.EqualFold(textOf(jetStream.values[jetStream.find(names...)]), "always") {
 		jetStream.discard(names...)
 		return "always"
 	}
 
 	switch {
+	case interval == 0:
+		return ""
 	case interval%time.Minute == 0:
 		return fmt.Sprintf("%dm", interval/time.Minute)
 	case interval%time.Second == 0:

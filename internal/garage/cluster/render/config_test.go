@@ -78,7 +78,9 @@ func TestConfig(t *testing.T) {
 		},
 		"Garage's own defaults": {
 			in: spec(func(s *v1beta2.GarageClusterSpec) {
-				render.KeepGarageDefaults(&s.Storage)
+				s.Storage.MetadataFsync = new(false)
+				s.Storage.DataFsync = new(false)
+				s.Storage.MetadataAutoSnapshotInterval = v1beta2.SnapshotsNever
 			}),
 			want: map[string]any{
 				"metadata_fsync": nil, "data_fsync": nil, "metadata_auto_snapshot_interval": nil,

@@ -142,16 +142,13 @@ func Risks(cluster *v1beta2.GarageCluster, nodes ...*v1beta1.GarageNode) (found 
 	return found
 }
 
-// KeepGarageDefaults sets the unset durability settings to Garage's own defaults, which an installation has before a
-// takeover.
-func KeepGarageDefaults(storage *v1beta2.StorageSpec, nodes ...*v1beta1.GarageNode) {
+// KeepSnapshotsDir sets the snapshot directory to Garage's own default if Garage schedules snapshots, so that they stay
+// where an installation had them before a takeover.
+func KeepSnapshotsDir(storage *v1beta2.StorageSpec, nodes ...*v1beta1.GarageNode) {
 	hasInterval := func(node *v1beta1.GarageNode) bool {
 		return deref(node.Spec.Storage).MetadataAutoSnapshotInterval != ""
 	}
 	if storage.MetadataAutoSnapshotInterval != "" || slices.ContainsFunc(nodes, hasInterval) {
 		storage.MetadataSnapshotsDir = cmp.Or(storage.MetadataSnapshotsDir, dirMetadata+snapshotsSubdir)
 	}
-	storage.MetadataAutoSnapshotInterval = cmp.Or(storage.MetadataAutoSnapshotInterval, v1beta2.SnapshotsNever)
-	storage.MetadataFsync = cmp.Or(storage.MetadataFsync, new(false))
-	storage.DataFsync = cmp.Or(storage.DataFsync, new(false))
 }

@@ -60,9 +60,9 @@ func TestFjallRefusesMetadataFsync(t *testing.T) {
 
 func TestTakeoverKeepsExplicitSettingsAndTheSnapshotDirectory(t *testing.T) {
 	got := v1beta2.StorageSpec{DataFsync: new(true), MetadataAutoSnapshotInterval: "1h"}
-	KeepGarageDefaults(&got)
-	if *got.MetadataFsync {
-		t.Error("got.MetadataFsync = true, want false")
+	KeepSnapshotsDir(&got)
+	if got.MetadataFsync != nil {
+		t.Errorf("got.MetadataFsync = %v, want nil", *got.MetadataFsync)
 	}
 	if !*got.DataFsync {
 		t.Error("got.DataFsync = false, want true")
@@ -79,7 +79,7 @@ func TestTakeoverKeepsTheSnapshotDirectoryOfOneNode(t *testing.T) {
 	got := v1beta2.StorageSpec{}
 	node := &v1beta1.GarageNode{}
 	node.Spec.Storage = &v1beta1.NodeStorage{MetadataAutoSnapshotInterval: "1h"}
-	KeepGarageDefaults(&got, node)
+	KeepSnapshotsDir(&got, node)
 	if got.MetadataSnapshotsDir != "/data/metadata/snapshots" {
 		t.Errorf("got %+v", got)
 	}
