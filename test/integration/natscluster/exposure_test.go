@@ -83,7 +83,10 @@ func TestExternalServiceIsNeverWithoutItsLogins(t *testing.T) {
 		To(gomega.MatchError(gomega.ContainSubstring("set exposeWithoutLogins to true")))
 
 	processes := l.processes()
-	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.StaticAuth = nil })
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
+		s.StaticAuth = nil
+		s.Service.LoadBalancerSourceRanges = []string{"203.0.113.0/24"} // it applies although the edit is blocked
+	})
 	l.until("demo", "blocked", needsConsent)
 	l.Consistently(func() error {
 		connection, err := nats.Connect(l.clientURL("demo-0"))

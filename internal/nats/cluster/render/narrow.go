@@ -203,6 +203,11 @@ func NarrowedService(cluster *v1beta1.NatsCluster, live *corev1.Service) *corev1
 	if !reachesLess && !removesSources && len(spec.Ports) == len(live.Spec.Ports) {
 		return nil
 	}
+
+	// Without its mark, the Service would count as open, and the logins behind it could be removed.
+	if mark := live.Annotations[v1beta1.AnnotationLoginsChecked]; mark != "" {
+		metav1.SetMetaDataAnnotation(&service.ObjectMeta, v1beta1.AnnotationLoginsChecked, mark)
+	}
 	return service
 }
 
