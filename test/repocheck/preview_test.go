@@ -74,6 +74,7 @@ var garageSteps = map[string]coverage{
 	"checkMigrationCurrent": {exempt: "it only waits for the operator's cache"},
 	"syncServiceMembership": {exempt: "it follows the health of the nodes, and the drains that plan reports"},
 	"snapshotMetadata":      {exempt: "it takes a snapshot on a running node"},
+	"narrowServices":        {exempt: "plan lists the addresses that an edit removes, even if the edit is blocked"},
 	"renderListeners":       {exempt: "it only supplies the ports to a suspended or blocked cluster"},
 
 	"observeMembers":          onlyReads,

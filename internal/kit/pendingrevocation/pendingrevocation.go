@@ -50,6 +50,8 @@ type Credential struct {
 	Server string
 	// Cause is a clause that explains why the credential was not revoked.
 	Cause string
+	// Consequence, if set, replaces the event's first sentence, for access that is not a key. It is not stored.
+	Consequence string
 	// Recorded is when the record was created. Only List sets it.
 	Recorded metav1.Time
 }
@@ -98,9 +100,9 @@ func (r Recorder) Record(ctx context.Context, c Credential) error {
 		return fmt.Errorf("recording in namespace %s that key %s stays valid: %w", record.Namespace, c.ID, err)
 	}
 
-	r.Events.Warning(record, nil, Reason, "Revoke", fmt.Sprintf(
-		"Key %s of %s %s/%s may still be valid on %s. Revoke it by hand, then delete this ConfigMap. Cause: %s",
-		c.ID, c.Kind, c.Namespace, c.Name, c.Server, c.Cause))
+	validKey := fmt.Sprintf("Key %s of %s %s/%s may still be valid on %s", c.ID, c.Kind, c.Namespace, c.Name, c.Server)
+	r.Events.Warning(record, nil, Reason, "Revoke",
+		cmp.Or(c.Consequence, validKey)+". Revoke it by hand, then delete this ConfigMap. Cause: "+c.Cause)
 	return nil
 }
 

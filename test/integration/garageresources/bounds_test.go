@@ -188,9 +188,10 @@ func TestOwnerTakesALeftoverWebsiteOffline(t *testing.T) {
 	t.Parallel()
 	f := startHandle(t, 2)
 	alice, _ := f.startTenants()
-	alice.ready(bucketKind, "photos", "website: {enabled: true}")
+	alice.ready(bucketKind, "photos", "")
 	alice.ready(keyKind, "app", readWrite)
 	f.Must(alice.s3("app", "photos").write())
+	f.publishByHand("photos")
 	alice.deleteAndWait(bucketKind, "photos")
 
 	f.Delete(grantKind, "tenants")

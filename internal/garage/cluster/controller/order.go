@@ -47,6 +47,8 @@ func (r *reconciliation) runCluster(ctx context.Context) {
 		r.runUntilStop(ctx, r.servingSteps()...)
 	}
 
+	r.runAll(ctx, r.narrowServices) // an edit that is blocked or suspended still ends the access that it removes
+
 	// These run however the other steps ended, because a stale budget risks quorum or blocks kubectl drain.
 	if r.hasQueriedMembers() && len(r.snap.Nodes) > 0 && ctx.Err() == nil {
 		r.runAll(ctx,

@@ -85,6 +85,10 @@ func (r *reconciliation) syncS3Exposure(ctx context.Context) outcome.Outcome {
 	return outcome.Continue()
 }
 
+func (r *reconciliation) narrowServices(ctx context.Context) outcome.Outcome {
+	return step.Fail(r.snap.Cluster, workload.NarrowServices(ctx, r.env, r.snap.Cluster))
+}
+
 func (r *reconciliation) reclaimObjects(ctx context.Context) outcome.Outcome {
 	return reclaim.Run(ctx, r.env, r.snap.Cluster)
 }

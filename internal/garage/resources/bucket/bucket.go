@@ -13,6 +13,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -20,12 +21,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
@@ -78,6 +81,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		Sync:     syncWithRoute,
 		Finalize: finalizeWithRoute,
 		Cluster:  func(bucket *v1beta1.GarageBucket) v1beta1.ObjectReference { return bucket.Spec.ClusterRef },
+		Revoke:   []func(context.Context, *managed.Session, *v1beta1.GarageBucket) error{revokeWebsite},
 	})
 }
 
@@ -91,30 +95,46 @@ type syncer struct {
 	limits   policy.Limits
 	// isNew is true if this reconcile created the bucket.
 	isNew bool
+	// isDeleted is true if this reconcile deleted the bucket.
+	isDeleted bool
 }
 
 // hasBucket reports whether the status names a bucket that the GarageBucket has created, adopted or reclaimed.
 func hasBucket(bucket *v1beta1.GarageBucket) bool { return bucket.Status.BucketID != "" }
 
-// syncWithRoute updates the website's route even if the bucket has a problem, because a grant may have been withdrawn.
+// syncWithRoute withdraws the website and updates its route even if the bucket has a problem.
 func syncWithRoute(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
 	err := sync(ctx, session, bucket)
 	if resource.IsSkip(err) {
 		return err
 	}
-	routeErr := website.Sync(ctx, session, bucket)
-	return cmp.Or(err, routeErr)
-}
 
-// finalizeWithRoute keeps updating the website's route while a deletion waits. Once the GarageBucket is gone, the
-// garbage collector deletes the route.
-func finalizeWithRoute(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
-	err := finalize(ctx, session, bucket)
-	if err == nil || resource.IsSkip(err) || bucket.Status.WebsiteExposure == nil {
-		return err
+	var revokeErr error
+	if err != nil { // the cluster's own problems are in err already
+		revokeErr = resource.IgnoreProblem(revokeWebsite(ctx, session, bucket))
 	}
 	routeErr := website.Sync(ctx, session, bucket)
-	return cmp.Or(err, routeErr)
+	return cmp.Or(revokeErr, err, routeErr)
+}
+
+// finalizeWithRoute ends the website and its route first, because the deletion may have to wait. It never waits for the
+// website itself, so that Retain stays the way out of a blocked deletion.
+func finalizeWithRoute(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
+	revokeErr := session.WithFailover(func() error { return revokeWebsite(ctx, session, bucket) })
+	routeErr := website.Remove(ctx, session, bucket)
+
+	s := &syncer{Session: session, bucket: bucket}
+	err := s.finalize(ctx)
+	switch {
+	case err != nil:
+		if failed := errors.Join(revokeErr, routeErr); failed != nil { // the deletion's retry repeats both
+			log.FromContext(ctx).Error(failed, "Cannot take the website of a deleted GarageBucket offline")
+		}
+		return err
+	case revokeErr != nil && !s.isDeleted:
+		return s.deferWebsite(ctx, revokeErr)
+	}
+	return nil // the garbage collector deletes a route that is left
 }
 
 func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
@@ -174,8 +194,8 @@ func (s *syncer) record(observed adminapi.Bucket, err error) error {
 	return nil
 }
 
-func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
-	s := &syncer{Session: session, bucket: bucket}
+func (s *syncer) finalize(ctx context.Context) error {
+	bucket := s.bucket
 	id := bucket.Status.BucketID
 	isRetained := bucket.Spec.DeletionPolicy != v1beta1.DeletionDelete
 	if isRetained || isCancelled(bucket) {
@@ -215,7 +235,7 @@ func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.Gar
 func (s *syncer) deleteIfHeld(ctx context.Context) error {
 	bucket := s.bucket
 	if err := s.connect(ctx); err != nil {
-		gone := s.CheckClusterExists(ctx, bucket.Spec.ClusterRef)
+		gone := s.checkClusterStays(ctx)
 		if gone == nil {
 			return s.skippable(err)
 		}
@@ -249,6 +269,18 @@ func (s *syncer) deleteIfHeld(ctx context.Context) error {
 	}
 	bucket.Status.BucketID = s.observed.ID
 	return s.deleteBucket(ctx, s.observed.ID)
+}
+
+// checkClusterStays returns an error if the deletion must not wait for the GarageCluster. A deleted one that is kept
+// for this GarageBucket's website would otherwise wait for the deletion in turn.
+func (s *syncer) checkClusterStays(ctx context.Context) error {
+	if policy.MayServeWebsite(s.bucket) && !needsCleanup(s.bucket) {
+		name := managed.Locate(s.bucket, s.bucket.Spec.ClusterRef)
+		if target, _ := connect.Find(ctx, s.Client, name); target.Deleting {
+			return fmt.Errorf("GarageCluster %s %w", name, connect.ErrClusterGone)
+		}
+	}
+	return s.CheckClusterExists(ctx, s.bucket.Spec.ClusterRef)
 }
 
 // observeHeld sets s.observed, and reports whether the GarageBucket holds that bucket. A GarageBucket that is being
@@ -312,6 +344,7 @@ func (s *syncer) deleteBucket(ctx context.Context, id string) error {
 		return err
 	}
 
+	s.isDeleted = true
 	s.Emit("BucketDeleted", "Deleted bucket %s and any incomplete uploads", id)
 	return s.deleteEmptyingKeys(ctx)
 }

@@ -117,6 +117,13 @@ func (s *syncer) hold(ctx context.Context) error {
 		return refusal
 	}
 
+	// Package orphan may be turning off the website of the previous holder.
+	unlock := s.Inventory.TryLock(s.observed.ID)
+	if unlock == nil {
+		return resource.ErrReadAgain
+	}
+	defer unlock()
+
 	// The marker may already name this holder, but only on the nodes that a failed write reached.
 	marked := marker.OfBucket(s.observed)
 	marked.Holder = s.Holder()

@@ -302,13 +302,18 @@ func mayBeFenced(bucket *v1beta1.GarageBucket) bool {
 	return isCancellable(bucket) && (wasRunning || bucket.Spec.DeleteContents)
 }
 
-// NeedsDeletedCluster reports whether the GarageBucket's deletion must go on when its management handle is deleted too.
-func NeedsDeletedCluster(bucket *v1beta1.GarageBucket) bool {
+// needsCleanup reports whether the GarageBucket's deletion must go on when its management handle is deleted too.
+func needsCleanup(bucket *v1beta1.GarageBucket) bool {
 	return emptying.IsDeclared(bucket) || mayBeFenced(bucket)
 }
 
+// NeedsDeletedCluster reports whether a deleted management handle must stay for the GarageBucket's deletion.
+func NeedsDeletedCluster(bucket *v1beta1.GarageBucket) bool {
+	return needsCleanup(bucket) || policy.MayServeWebsite(bucket)
+}
+
 func (s *syncer) connect(ctx context.Context) error {
-	if s.bucket.DeletionTimestamp != nil && NeedsDeletedCluster(s.bucket) {
+	if s.bucket.DeletionTimestamp != nil && needsCleanup(s.bucket) {
 		return s.ConnectToRevoke(ctx, s.bucket.Spec.ClusterRef)
 	}
 	return s.Connect(ctx, s.bucket.Spec.ClusterRef)

@@ -47,13 +47,16 @@ func withoutCounts(lost loss.Loss) loss.Loss {
 	return lost
 }
 
-// checkAdoption blocks an adoption that would discard anything. Adopting a bucket is no consent to that. Turning
-// a website off ends public access, so it does not wait.
+// endsAccess reports whether a declared setting turns the website off. That never waits, whatever it discards.
+func endsAccess(spec v1beta1.GarageBucketSpec, setting string) bool {
+	return setting == marker.SettingWebsite && !spec.Website.Enabled
+}
+
+// checkAdoption blocks an adoption that would discard anything. Adopting a bucket is no consent to that.
 func checkAdoption(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) error {
-	settings := declaredSettings(bucket.Spec)
-	if update := pendingUpdate(bucket.Spec, settings, observed); update.Website != nil && !update.Website.Enabled {
-		settings = slices.DeleteFunc(settings, func(setting string) bool { return setting == marker.SettingWebsite })
-	}
+	settings := slices.DeleteFunc(declaredSettings(bucket.Spec), func(setting string) bool {
+		return endsAccess(bucket.Spec, setting)
+	})
 
 	lost := withoutCounts(updateLoss(bucket, observed, settings))
 	if len(lost) == 0 {
@@ -72,7 +75,7 @@ func unblockSettings(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) (al
 	for _, setting := range declaredSettings(bucket.Spec) {
 		entry := fingerprint(bucket.Spec, setting)
 		discards := updateLoss(bucket, observed, []string{setting})
-		if len(discards) > 0 && slices.Contains(bucket.Status.BlockedSettings, entry) {
+		if len(discards) > 0 && slices.Contains(bucket.Status.BlockedSettings, entry) && !endsAccess(bucket.Spec, setting) {
 			lost = append(lost, discards...)
 			fields = append(fields, "spec."+setting)
 			remaining = append(remaining, entry)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
@@ -251,43 +250,9 @@ func (s *syncer) evict(ctx context.Context, denied error) error {
 	if err := s.connect(ctx); err != nil {
 		return denied
 	}
-	websiteErr := adminapi.IgnoreNotFound(s.disableWebsite(ctx))
+	websiteErr := s.disableWebsite(ctx, "no grant lets this namespace use the cluster")
 	limitsErr := s.enforceLimits(ctx)
 	return cmp.Or(websiteErr, limitsErr, denied)
-}
-
-// disableWebsite asks Garage instead of the status, because an owner key can also enable a website through S3.
-func (s *syncer) disableWebsite(ctx context.Context) error {
-	status := &s.bucket.Status
-	version := s.Version("evicted")
-	cached, ok := s.Buckets.Get(s.Target, status.BucketID, version, managed.TrustSurvey)
-	if ok && !cached.Website.Enabled {
-		return nil
-	}
-
-	observed, err := s.Garage.GetBucket(ctx, status.BucketID)
-	if err == nil && !observed.Website.Enabled {
-		s.Buckets.Put(s.Target, observed.ID, version, observed, s.Started)
-		status.WebsiteEnabled = new(false)
-		status.WebsiteURL = ""
-		return nil
-	}
-
-	listed, err := s.readMarkers(ctx) // the tenant can make the reply above unreadable
-	if err != nil {
-		return err
-	}
-	if !marker.OfBucket(listed).Names(s.OwnerID, s.bucket) {
-		return nil
-	}
-
-	_, err = s.Garage.UpdateBucket(ctx, listed.ID, adminapi.BucketUpdate{Website: &adminapi.Website{}})
-	s.Buckets.Forget(s.Target, listed.ID)
-	if adminapi.IgnoreTooLarge(err) != nil {
-		return err
-	}
-	s.Emit("BucketUpdated", "Disabled the website, because no grant lets this namespace use the cluster")
-	return nil
 }
 
 // imposedSettings returns the settings that the bucket has because of a grant.

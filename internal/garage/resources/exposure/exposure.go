@@ -139,35 +139,6 @@ func (w Writer) reclaim(ctx context.Context, kind string) (*unstructured.Unstruc
 	return live, nil
 }
 
-// Hostnames returns the hosts that the owner's object of the given kind routes, if it has one.
-func (w Writer) Hostnames(ctx context.Context, kind string) ([]string, error) {
-	live, err := w.reclaim(ctx, kind)
-	if err != nil {
-		return nil, err
-	}
-	if live == nil {
-		return nil, nil
-	}
-
-	var route struct {
-		Spec struct {
-			Hostnames []string `json:"hostnames"`
-			Rules     []struct {
-				Host string `json:"host"`
-			} `json:"rules"`
-		} `json:"spec"`
-	}
-
-	err = runtime.DefaultUnstructuredConverter.FromUnstructured(live.Object, &route)
-	hosts := route.Spec.Hostnames
-	for _, rule := range route.Spec.Rules {
-		if rule.Host != "" { // only the rules of an Ingress have one
-			hosts = append(hosts, rule.Host)
-		}
-	}
-	return hosts, err
-}
-
 // Remove deletes the owner's object of the given kind, if it has one.
 func (w Writer) Remove(ctx context.Context, kind string) error {
 	live, err := w.reclaim(ctx, kind)
@@ -251,9 +222,7 @@ func rejection(live *unstructured.Unstructured, parents []v1beta2.ParentReferenc
 	}
 
 	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(live.Object, &route) // a malformed status accepts nothing
-	identify := func(ref v1beta2.ParentReference) string {
-		return fmt.Sprint(cmp.Or(ref.Namespace, live.GetNamespace()), "/", ref.Name, "/", ref.SectionName, "/", ref.Port)
-	}
+	identify := func(ref v1beta2.ParentReference) string { return identifyParent(ref, live.GetNamespace()) }
 
 	for _, parent := range parents {
 		var conditions []metav1.Condition

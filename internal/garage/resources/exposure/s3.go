@@ -1,6 +1,7 @@
 package exposure
 
 import (
+	"cmp"
 	"context"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -29,22 +30,29 @@ func SyncS3(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) [
 	}
 
 	writer := Writer{Applier: env.Applier, Events: env.Events, Owner: cluster, Name: cluster.Name + "-s3"}
-	plan, err := render.Listeners(cluster)
 	isSettled := reported != nil && reported.ObservedGeneration == cluster.Generation &&
 		reported.Reason != v1beta2.ReasonExposureFailed
-	if err == nil && (wanted == noRoute || !isSettled) {
-		err = writer.RemoveOthers(ctx, wanted)
+	var removeErr error
+	if wanted == noRoute || !isSettled {
+		removeErr = writer.RemoveOthers(ctx, wanted)
 	}
 
+	plan, listenersErr := render.Listeners(cluster)
 	result := metav1.Condition{Type: v1beta2.ConditionS3Exposed, Status: metav1.ConditionFalse}
-	switch {
+	switch err := cmp.Or(removeErr, listenersErr); {
+	case wanted == noRoute && removeErr == nil:
+		return nil
 	case err != nil:
 		result.Reason = v1beta2.ReasonExposureFailed
 		result.Message = err.Error()
-	case wanted == noRoute:
-		return nil
 	default:
 		result.Reason, result.Message = writer.Apply(ctx, s3Route(cluster, plan))
+	}
+
+	if result.Reason == v1beta2.ReasonExposureFailed && wanted != noRoute {
+		if err := writer.Narrow(ctx, Route{Route: spec.Route, Hostnames: spec.Hostnames}); err != nil {
+			result.Message += " The route may also serve hostnames that the spec no longer has: " + err.Error()
+		}
 	}
 	if result.Reason == v1beta2.ReasonExposed {
 		result.Status = metav1.ConditionTrue

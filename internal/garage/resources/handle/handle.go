@@ -1,5 +1,5 @@
 // Package handle keeps a GarageCluster with connectTo usable until its deleted GarageKeys are revoked, and its
-// deleted GarageBuckets with spec.deleteContents are emptied.
+// deleted GarageBuckets have lost their websites and, with spec.deleteContents, their objects.
 //
 // Deleting a namespace deletes the GarageCluster, the Secret with its admin token and the GarageKeys in any order.
 // While GarageKeys use the GarageCluster, it therefore has a finalizer, and so has a copy of the token. With

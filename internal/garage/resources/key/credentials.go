@@ -71,11 +71,12 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 		s.Events.Discard(s.key, nil, rotationCause, replaced)
 		if len(replaced) == 0 {
 			s.Events.Warning(s.key, nil, "KeyReplaced", "Replace",
-				"Key "+status.AccessKeyID+" was revoked by the deletion of an earlier GarageKey and gets new credentials")
+				"Key "+status.AccessKeyID+" was revoked by an earlier deletion or rotation, and gets new credentials")
 		}
 		status.PreviousKey = &v1beta1.PreviousKey{AccessKeyID: status.AccessKeyID}
 		status.AccessKeyID = newAccessKeyID()
 		status.RotationRevision = revision
+		status.ExpiresAt = nil
 		s.observed = adminapi.Key{}
 	}
 

@@ -128,7 +128,7 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 		return err
 	}
 
-	steps := []func(context.Context) error{s.observe, s.resolveAccess, s.retirePrevious}
+	steps := []func(context.Context) error{s.observe, s.shortenValidity, s.resolveAccess, s.retirePrevious}
 	if denied == nil {
 		steps = append(steps,
 			s.validate,

@@ -376,6 +376,9 @@ func (r *resolver) addFromBuckets(ctx context.Context) error {
 
 		r.listedBy = append(r.listedBy, bucket.Status.BucketID)
 		for _, entry := range managed.DeclaredAccess(&bucket)[name] {
+			if bucket.DeletionTimestamp != nil { // the deletion may wait, but its permissions end now
+				entry.Permissions = v1beta1.Permissions{}
+			}
 			into.Add(r.rely(&bucket), entry.Permissions, entry.LocalAliases...)
 			if len(r.key.Spec.BucketPermissions) == 0 && entry.LocalAliases == nil {
 				r.bucketName = cmp.Or(r.bucketName, bucket.Status.GlobalAlias)

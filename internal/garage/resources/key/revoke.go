@@ -140,6 +140,30 @@ func (e editor) endValidity(ctx context.Context) (failed error) {
 	return failed
 }
 
+// shortenValidity applies a spec.expiresAt that is earlier than the key's expiry, before any step that can be blocked.
+// The key then expires on time even if the operator is down.
+func (s *syncer) shortenValidity(ctx context.Context) error {
+	wanted := s.key.Spec.ExpiresAt
+	if wanted == nil || !s.keyExists() {
+		return nil
+	}
+	if has := s.observed.Expiration; !has.IsZero() && has.Unix() <= wanted.Unix() {
+		return nil
+	}
+
+	s.Keys.Forget(s.Target, s.observed.ID)
+	_, err := s.Garage.UpdateKey(ctx, s.observed.ID, adminapi.KeyUpdate{Expiration: wanted.UTC()})
+	if adminapi.IgnoreTooLarge(err) != nil {
+		return err
+	}
+
+	s.observed.Expiration = wanted.UTC()
+	s.key.Status.ExpiresAt = managed.Timestamp(wanted.Time)
+	s.key.Status.ManagedExpiry = true
+	s.Emit("KeyUpdated", "Applied the expiry of key %s", s.observed.ID)
+	return nil
+}
+
 func (e editor) revokeCreateBucket(ctx context.Context) (failed error) {
 	if err := e.confirmHeld(ctx); err != nil {
 		return err

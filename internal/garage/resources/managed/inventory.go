@@ -188,8 +188,8 @@ func (i *Inventory) NoteDeleted(bucket Object, key string) {
 // ForgetDeleted clears LastDeleted.
 func (i *Inventory) ForgetDeleted(bucket Object) { i.deleted.Delete(bucket.GetUID()) }
 
-// TryLock keeps a resource from reclaiming a key while that key is revoked as an orphan. It returns nil if the key is
-// already locked.
+// TryLock keeps a resource from reclaiming a key or a bucket while its access is revoked as an orphan's. It returns nil
+// if the ID is already locked.
 func (i *Inventory) TryLock(id string) (unlock func()) {
 	if _, taken := i.locked.LoadOrStore(id, true); taken {
 		return nil

@@ -149,14 +149,14 @@ func (k Kind[T]) takeTurn(
 	}
 
 	if turns.Enter(request, lane) {
-		return s.withFailover(func() error { return run(ctx, s, object) })
+		return s.WithFailover(func() error { return run(ctx, s, object) })
 	}
 
 	for i, revoke := range k.Revoke {
 		if !turns.Enter(request, fairqueue.Lane{Group: urgent, Name: fmt.Sprint(tenant, "/revocation/", i)}) {
 			break
 		}
-		revokeErr := s.withFailover(func() error { return revoke(ctx, s, object) })
+		revokeErr := s.WithFailover(func() error { return revoke(ctx, s, object) })
 		saveErr := s.SaveStatus(ctx)
 		if err := cmp.Or(revokeErr, saveErr); err != nil {
 			return err

@@ -119,7 +119,14 @@ const NoHolder = ""
 func (s *Session) RecordUnrevoked(
 	ctx context.Context, id, holder string, cluster v1beta1.ObjectReference, cause string,
 ) error {
-	return s.Unrevoked.Record(ctx, pendingrevocation.Credential{
+	return s.Unrevoked.Record(ctx, s.Unrevocable(id, holder, cluster, cause))
+}
+
+// Unrevocable returns the record that RecordUnrevoked writes.
+func (s *Session) Unrevocable(
+	id, holder string, cluster v1beta1.ObjectReference, cause string,
+) pendingrevocation.Credential {
+	return pendingrevocation.Credential{
 		Kind:      s.kind,
 		Namespace: s.object.GetNamespace(),
 		Name:      s.object.GetName(),
@@ -127,11 +134,11 @@ func (s *Session) RecordUnrevoked(
 		Holder:    holder,
 		Server:    "GarageCluster " + Locate(s.object, cluster).String(),
 		Cause:     cause,
-	})
+	}
 }
 
-// withFailover calls run again with another member if the first one failed.
-func (s *Session) withFailover(run func() error) (err error) {
+// WithFailover calls run again with another member if the first one failed.
+func (s *Session) WithFailover(run func() error) (err error) {
 	const attempts = 2
 	for range attempts {
 		err = run()

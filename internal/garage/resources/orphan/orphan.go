@@ -1,5 +1,7 @@
 // Package orphan revokes the keys that carry this installation's marker, but that no GarageKey manages.
 //
+// It also turns off the websites that deleted GarageBuckets could not, because Garage did not answer.
+//
 // It lists a cluster's keys when the operator first reaches it, after a GarageKey is deleted or moved, and once
 // in each drift period. policy.DecideOrphan decides about each key. key.Auditor checks the same list for a rollback.
 //
@@ -67,8 +69,13 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 	}
 
 	deletions := handler.Funcs{DeleteFunc: func(ctx context.Context, deleted event.DeleteEvent, into queue) {
-		if key, ok := deleted.Object.(*v1beta1.GarageKey); ok {
-			requestLists(ctx, managed.Locate(key, key.Spec.ClusterRef).Namespace, into)
+		switch object := deleted.Object.(type) {
+		case *v1beta1.GarageKey:
+			requestLists(ctx, managed.Locate(object, object.Spec.ClusterRef).Namespace, into)
+		case *v1beta1.GarageBucket:
+			if policy.MayServeWebsite(object) {
+				requestLists(ctx, managed.Locate(object, object.Spec.ClusterRef).Namespace, into)
+			}
 		}
 	}}
 
@@ -88,7 +95,10 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 	}
 
 	build := builder.ControllerManagedBy(mgr).Named("garageorphans").
-		For(&v1beta2.GarageCluster{}).Watches(&v1beta1.GarageKey{}, deletions).Watches(&v1beta2.GarageCluster{}, aliases)
+		For(&v1beta2.GarageCluster{}).
+		Watches(&v1beta1.GarageKey{}, deletions).
+		Watches(&v1beta1.GarageBucket{}, deletions).
+		Watches(&v1beta2.GarageCluster{}, aliases)
 	return fairqueue.ByNamespace(options).Complete(build, manager.ByName(env.Client, r, gone))
 }
 
@@ -184,11 +194,11 @@ type sweep struct {
 }
 
 // run lists the keys and acts on each orphan. Unless needsList is set, it does so only when a pending key is due.
-func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
+func (s *sweep) run(ctx context.Context, needsList bool) error {
 	var unreadable error
-	s.records, unreadable = s.Unrevoked.List(ctx, s.Live, v1beta1.KindGarageKey)
+	s.records, unreadable = s.Unrevoked.List(ctx, s.Live, v1beta1.KindGarageKey, v1beta1.KindGarageBucket)
 	if unreadable != nil {
-		log.FromContext(ctx).Error(unreadable, "Pending deletions of keys are not carried out")
+		log.FromContext(ctx).Error(unreadable, "Pending revocations are not carried out")
 	}
 	if !needsList {
 		isDue := func(key adminapi.Key) bool { return s.decide(ctx, s.Client, key) != policy.OrphanWait }
@@ -197,6 +207,12 @@ func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
 		}
 	}
 
+	websitesErr := s.disableWebsites(ctx)
+	keysErr := s.revokeKeys(ctx)
+	return errors.Join(websitesErr, keysErr)
+}
+
+func (s *sweep) revokeKeys(ctx context.Context) (failed error) {
 	all, err := s.Inventory.Keys(ctx, s.garage, time.Now())
 	if err != nil {
 		return err
@@ -233,9 +249,12 @@ func (s *sweep) recordsOf(key adminapi.Key) []pendingrevocation.Credential {
 	return lists.Filter(s.records, func(record pendingrevocation.Credential) bool {
 		sameResource := record.Namespace == marked.Identity.Namespace && record.Name == marked.Identity.Name
 		sameKey := record.ID == key.ID && (record.Holder == marked.Holder || key.Created.Before(record.Recorded.Time))
-		sameProvider := strings.HasPrefix(record.Server, "GarageCluster "+s.target.Cluster.Namespace+"/")
-		return sameResource && sameKey && sameProvider
+		return record.Kind == v1beta1.KindGarageKey && sameResource && sameKey && s.isFromProvider(record)
 	})
+}
+
+func (s *sweep) isFromProvider(record pendingrevocation.Credential) bool {
+	return strings.HasPrefix(record.Server, "GarageCluster "+s.target.Cluster.Namespace+"/")
 }
 
 // decide returns the next step for a key, and starts or ends its grace period.

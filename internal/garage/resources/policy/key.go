@@ -42,7 +42,9 @@ func Overdue(key *v1beta1.GarageKey, now time.Time) map[string]time.Time {
 	status := key.Status
 	passed := func(at *metav1.Time) bool { return at != nil && !at.After(now) }
 	deleted := key.DeletionTimestamp != nil && key.Spec.DeletionPolicy != v1beta1.DeletionRetain
-	if deleted {
+	// The rotation itself can be blocked, for example by the Secret.
+	isReplaced := key.Spec.ImportKey == nil && len(RotationLoss(key)) > 0 && overlapOf(key.Spec) == 0
+	if deleted || (isReplaced && !passed(status.ExpiresAt)) {
 		overdue[status.AccessKeyID] = LongAgo
 	} else if passed(key.Spec.ExpiresAt) && !passed(status.ExpiresAt) {
 		overdue[status.AccessKeyID] = key.Spec.ExpiresAt.UTC()

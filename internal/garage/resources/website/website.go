@@ -53,16 +53,26 @@ type site struct {
 	target connect.Target
 }
 
-// Sync makes the route match spec.websiteExposure, and sets the WebsiteExposed condition. A hostname that is refused is
-// left out, so that the others stay online.
-func Sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
-	const condition = v1beta1.ConditionWebsiteExposed
-	s := &site{Session: session, bucket: bucket, writer: exposure.Writer{
+func newSite(session *managed.Session, bucket *v1beta1.GarageBucket) *site {
+	return &site{Session: session, bucket: bucket, writer: exposure.Writer{
 		Applier: session.Applier,
 		Events:  session.Events,
 		Owner:   bucket,
 		Name:    bucket.Name + "-website",
 	}}
+}
+
+// Remove deletes the route of a GarageBucket that is being deleted.
+func Remove(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
+	session.RemoveConditions(v1beta1.ConditionWebsiteExposed)
+	return newSite(session, bucket).removeRecorded(ctx, keepNone)
+}
+
+// Sync makes the route match spec.websiteExposure, and sets the WebsiteExposed condition. A hostname that is refused is
+// left out, so that the others stay online.
+func Sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
+	const condition = v1beta1.ConditionWebsiteExposed
+	s := newSite(session, bucket)
 	if bucket.Spec.WebsiteExposure == nil {
 		s.RemoveConditions(condition)
 		return s.removeRecorded(ctx, keepNone)
@@ -137,34 +147,14 @@ func (s *site) write(ctx context.Context, route exposure.Route) (reason, message
 		status.WebsiteExposure = next
 		return reason, message, nil
 	}
-	if served, err := s.writer.Hostnames(ctx, next.Type); err == nil { // otherwise the next attempt decides
-		return reason, message, s.keepIfPermitted(ctx, next, served)
+
+	// The route keeps what is still wanted and permitted. A tenant could otherwise keep a withdrawn hostname by making its
+	// spec invalid.
+	if err := s.writer.Narrow(ctx, route); err != nil {
+		return reason, message, err
 	}
+	status.WebsiteExposure = next
 	return reason, message, nil
-}
-
-// keepIfPermitted handles a route that could not be updated to next. It stays online and keeps its hostnames, unless
-// one of them is refused by now. A tenant could otherwise keep a withdrawn hostname by making its spec invalid. The
-// status cannot tell what the route serves, because its last write may have failed.
-func (s *site) keepIfPermitted(ctx context.Context, next *v1beta1.WebsiteExposureStatus, served []string) error {
-	wanted := next.Hostnames
-	for _, host := range served {
-		if slices.Contains(wanted, host) {
-			continue
-		}
-		problem := s.checkHost(ctx, host)
-		if err := resource.IgnoreProblem(problem); err != nil {
-			return err
-		}
-		next.Hostnames = served
-		if problem != nil {
-			s.bucket.Status.WebsiteExposure = next
-			return s.removeRecorded(ctx, keepNone)
-		}
-	}
-
-	s.bucket.Status.WebsiteExposure = next
-	return nil
 }
 
 func (s *site) routedHosts() []string {
@@ -192,6 +182,9 @@ func (s *site) plan(ctx context.Context) (route exposure.Route, err error) {
 	spec := s.bucket.Spec.WebsiteExposure
 	if err := s.Authorize(ctx, v1beta2.KindGarageCluster, s.bucket.Spec.ClusterRef); err != nil {
 		return route, err
+	}
+	if policy.WithdrawsWebsite(s.bucket) { // Garage may not know that yet
+		return route, notAWebsite()
 	}
 
 	s.target, err = connect.Resolve(ctx, s.Client, managed.Locate(s.bucket, s.bucket.Spec.ClusterRef))
@@ -272,12 +265,16 @@ func (s *site) aliasOf(host string) string {
 	return strings.TrimSuffix(host, rootDomain)
 }
 
+func notAWebsite() error {
+	return resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The bucket is not a website.").
+		With(wait.EditSpec("Set spec.website.enabled to true, or remove spec.websiteExposure"))
+}
+
 func (s *site) checkWebsite() error {
 	status := s.bucket.Status
 	switch {
 	case !ptr.Deref(status.WebsiteEnabled, false):
-		return resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The bucket is not a website.").
-			With(wait.EditSpec("Set spec.website.enabled to true, or remove spec.websiteExposure"))
+		return notAWebsite()
 	case !s.target.ServesWebsites():
 		return resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The website is not served.").
 			With(wait.Do("Set spec.webApi.enabled of the GarageCluster to true"))

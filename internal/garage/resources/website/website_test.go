@@ -2,8 +2,8 @@ package website
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 
@@ -22,12 +22,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
 var errRejected = errors.New("the admission webhook does not answer")
 
-// rejecting is an API server that has no grants and no other buckets, and rejects every update.
-type rejecting struct{ client.Client }
+// rejecting is an API server that has no grants and no other buckets, and rejects every apply.
+type rejecting struct {
+	client.Client
+	rejectsPatches bool
+}
 
 func (rejecting) List(context.Context, client.ObjectList, ...client.ListOption) error { return nil }
 
@@ -35,12 +39,15 @@ func (rejecting) Apply(context.Context, runtime.ApplyConfiguration, ...client.Ap
 	return errRejected
 }
 
-func (rejecting) Patch(context.Context, client.Object, client.Patch, ...client.PatchOption) error {
-	return errRejected
+func (r rejecting) Patch(ctx context.Context, object client.Object, patch client.Patch, _ ...client.PatchOption) error {
+	if r.rejectsPatches {
+		return errRejected
+	}
+	return r.Client.Patch(ctx, object, patch)
 }
 
 // routedSite returns the site of a bucket in namespace shop, and its route, which serves the hosts a and b.
-func routedSite(t *testing.T, kind string) (*site, *unstructured.Unstructured) {
+func routedSite(t *testing.T, kind string, rejectsPatches bool) (*site, *unstructured.Unstructured) {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	if err := v1beta1.AddToScheme(scheme); err != nil {
@@ -49,7 +56,7 @@ func routedSite(t *testing.T, kind string) (*site, *unstructured.Unstructured) {
 	bucket := &v1beta1.GarageBucket{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "site", UID: "1"}}
 	bucket.Spec.WebsiteExposure = &v1beta1.WebsiteExposure{}
 	text := `{"apiVersion": "gateway.networking.k8s.io/v1", "kind": "HTTPRoute",
-		"spec": {"hostnames": ["a", "b"], "rules": [{}]}}`
+		"spec": {"hostnames": ["a", "b"], "parentRefs": [{"name": "inner"}, {"name": "public"}], "rules": [{}]}}`
 	if kind == exposure.KindIngress {
 		bucket.Spec.WebsiteExposure.Ingress = &v1beta2.IngressRoute{}
 		text = `{"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "spec": {"rules": [{"host": "a"}, {"host": "b"}]}}`
@@ -60,7 +67,7 @@ func routedSite(t *testing.T, kind string) (*site, *unstructured.Unstructured) {
 	}
 	route.SetNamespace("shop")
 	route.SetName("site-website")
-	api := rejecting{fake.NewClientBuilder().WithScheme(scheme).Build()}
+	api := rejecting{Client: fake.NewClientBuilder().WithScheme(scheme).Build(), rejectsPatches: rejectsPatches}
 	applier := &apply.Applier{Client: api, Reader: api, Owner: "test", DigestAnnotation: "example.com/digest"}
 	gvk, _ := api.GroupVersionKindFor(bucket) // the scheme has it
 	applier.Identity(bucket).Take(route, *metav1.NewControllerRef(bucket, gvk))
@@ -77,43 +84,54 @@ func routedSite(t *testing.T, kind string) (*site, *unstructured.Unstructured) {
 	}, route
 }
 
-func TestFailedUpdateDeletesOnlyARouteWithARefusedHostname(t *testing.T) {
+func TestRefusedUpdateStillWithdrawsHostnamesAndGateways(t *testing.T) {
+	const (
+		httpRoute = exposure.KindHTTPRoute
+		ingress   = exposure.KindIngress
+		deleted   = "null"
+	)
+	both := []v1beta2.ParentReference{{Name: "inner"}, {Name: "public"}}
 	for name, c := range map[string]struct {
-		kind, clusterNamespace, recorded, wanted, kept string
+		kind, class    string
+		hosts          []string
+		parents        []v1beta2.ParentReference
+		rejectsPatches bool
+		want           string
 	}{
-		"replaced": {
-			kind:             exposure.KindHTTPRoute,
-			clusterNamespace: "shop",
-			recorded:         "a b",
-			wanted:           "a c",
-			kept:             "a b",
+		"nothing withdrawn": {
+			kind: httpRoute, hosts: []string{"a", "b", "c"}, parents: both, rejectsPatches: true,
+			want: `{"hostnames":["a","b"],"parentRefs":[{"name":"inner"},{"name":"public"}],"rules":[{}]}`,
 		},
-		"unchanged": {
-			kind:             exposure.KindHTTPRoute,
-			clusterNamespace: "storage",
-			recorded:         "a b",
-			wanted:           "a b",
-			kept:             "a b",
+		"hostname and Gateway": {
+			kind: httpRoute, hosts: []string{"a", "c"}, parents: both[:1],
+			want: `{"hostnames":["a"],"parentRefs":[{"name":"inner"}],"rules":[{}]}`,
 		},
-		"withdrawn":             {kind: exposure.KindHTTPRoute, clusterNamespace: "storage", recorded: "a b", wanted: "a"},
-		"withdrawn, unrecorded": {kind: exposure.KindHTTPRoute, clusterNamespace: "storage", recorded: "a", wanted: "a"},
-		"no longer the alias":   {kind: exposure.KindIngress, clusterNamespace: "shop", recorded: "a", wanted: "a"},
+		"all hostnames":        {kind: httpRoute, hosts: []string{"c"}, parents: both, want: deleted},
+		"no change is allowed": {kind: httpRoute, hosts: []string{"a"}, parents: both, rejectsPatches: true, want: deleted},
+		"host of an Ingress":   {kind: ingress, hosts: []string{"a"}, want: `{"rules":[{"host":"a"}]}`},
+		"another IngressClass": {kind: ingress, class: "inner", hosts: []string{"a", "b"}, want: deleted},
 	} {
-		s, live := routedSite(t, c.kind)
-		s.target.Cluster.Namespace = c.clusterNamespace
-		s.bucket.Status.WebsiteExposure = &v1beta1.WebsiteExposureStatus{Type: c.kind, Hostnames: strings.Fields(c.recorded)}
-		route := exposure.Route{Route: s.bucket.Spec.WebsiteExposure.Route, Hostnames: strings.Fields(c.wanted)}
-		_, message, err := s.write(t.Context(), route)
-		if err != nil {
-			t.Fatalf("%s: s.write() error = %v, want nil", name, err)
-		}
-		if !strings.Contains(message, errRejected.Error()) {
-			t.Fatalf("%s: message = %q, want it to contain %q", name, message, errRejected.Error())
-		}
+		t.Run(name, func(t *testing.T) {
+			s, live := routedSite(t, c.kind, c.rejectsPatches)
+			route := exposure.Route{Route: s.bucket.Spec.WebsiteExposure.Route, Hostnames: c.hosts}
+			s.bucket.Status.WebsiteExposure = &v1beta1.WebsiteExposureStatus{Type: c.kind, Hostnames: c.hosts}
+			route.Gateway.ParentRefs = c.parents
+			if route.Ingress != nil {
+				route.Ingress.IngressClassName = c.class
+			}
 
-		exists := s.Client.Get(t.Context(), client.ObjectKeyFromObject(live), live) == nil
-		if exists != (c.kept != "") || !slices.Equal(s.routedHosts(), strings.Fields(c.kept)) {
-			t.Errorf("%s: route exists: %t, recorded: %q, want %q", name, exists, s.routedHosts(), c.kept)
-		}
+			_, message, err := s.write(t.Context(), route)
+
+			must.Succeed(t, err)
+			if !strings.Contains(message, errRejected.Error()) {
+				t.Errorf("message = %q, want it to contain %q", message, errRejected.Error())
+			}
+			after := &unstructured.Unstructured{}
+			after.SetGroupVersionKind(live.GroupVersionKind())
+			must.Succeed(t, client.IgnoreNotFound(s.Client.Get(t.Context(), client.ObjectKeyFromObject(live), after)))
+			if got := string(must.Return(json.Marshal(after.Object["spec"]))(t)); got != c.want {
+				t.Errorf("spec = %s, want %s", got, c.want)
+			}
+		})
 	}
 }

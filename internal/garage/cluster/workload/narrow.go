@@ -1,0 +1,88 @@
+package workload
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+)
+
+// serviceTypes are in the order of how many clients can reach them.
+var serviceTypes = []corev1.ServiceType{
+	corev1.ServiceTypeClusterIP, corev1.ServiceTypeNodePort, corev1.ServiceTypeLoadBalancer,
+}
+
+// NarrowServices closes what the clients' Services expose and the spec no longer does. It needs no valid spec, and
+// writes only if the rest of the edit is blocked, because Run has otherwise applied the Services. A suspended
+// cluster keeps a Service that the user has edited.
+func NarrowServices(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) error {
+	clientsErr := narrowService(ctx, env, cluster, render.ServiceName(cluster.Name))
+	gatewaysErr := narrowService(ctx, env, cluster, render.GatewayName(cluster.Name))
+	return errors.Join(clientsErr, gatewaysErr)
+}
+
+func narrowService(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, name string) error {
+	live := &corev1.Service{}
+	if err := env.Client.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: name}, live); err != nil {
+		return client.IgnoreNotFound(err)
+	}
+
+	narrowed := narrow(*live.Spec.DeepCopy(), cluster.Spec)
+	if !metav1.IsControlledBy(live, cluster) || equality.Semantic.DeepEqual(narrowed, live.Spec) {
+		return nil
+	}
+	if cluster.Spec.Maintenance.IsSuspended() && isEditedByHand(live, env.Applier.Owner) {
+		return nil
+	}
+
+	setSpec := func(next *corev1.Service) { next.Spec = narrowed }
+	if _, err := apply.Patch(ctx, env.Client, live, setSpec, client.FieldOwner(env.Applier.Owner)); err != nil {
+		return fmt.Errorf("closing what Service %s must no longer expose: %w", name, err)
+	}
+	env.Events.Action(cluster, live, "ServiceNarrowed", "Patch",
+		"Removed from Service "+name+" the access that the spec no longer has")
+	return nil
+}
+
+// isEditedByHand reports whether another field manager has changed the Service's spec.
+func isEditedByHand(service *corev1.Service, operator string) bool {
+	return slices.ContainsFunc(service.ManagedFields, func(entry metav1.ManagedFieldsEntry) bool {
+		return entry.Manager != operator && entry.FieldsV1 != nil && strings.Contains(entry.FieldsV1.String(), `"f:spec"`)
+	})
+}
+
+// narrow returns the Service without the type, the source ranges and the listeners that the spec has withdrawn.
+func narrow(service corev1.ServiceSpec, spec v1beta2.GarageClusterSpec) corev1.ServiceSpec {
+	wanted := ptr.Deref(ptr.Deref(spec.Network, v1beta2.NetworkSpec{}).Service, v1beta2.ServiceSpec{})
+	wantedType := corev1.ServiceType(cmp.Or(wanted.Type, v1beta2.ServiceTypeClusterIP))
+	isWider := slices.Index(serviceTypes, service.Type) > slices.Index(serviceTypes, wantedType)
+	switch {
+	case isWider: // the API server clears the other fields that belong to the old type
+		service.Type = wantedType
+		service.LoadBalancerSourceRanges = nil
+	case service.Type == corev1.ServiceTypeLoadBalancer && len(wanted.LoadBalancerSourceRanges) > 0:
+		service.LoadBalancerSourceRanges = wanted.LoadBalancerSourceRanges
+	}
+
+	isDisabled := map[string]bool{
+		render.PortWeb: !ptr.Deref(ptr.Deref(spec.WebAPI, v1beta2.WebAPISpec{}).Enabled, true),
+		render.PortK2V: spec.K2VAPI == nil,
+	}
+	service.Ports = slices.DeleteFunc(service.Ports, func(port corev1.ServicePort) bool {
+		return isDisabled[port.TargetPort.StrVal]
+	})
+	return service
+}

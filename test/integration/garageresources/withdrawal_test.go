@@ -1,0 +1,242 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+const publicSite = "website: {enabled: true}, "
+
+// publish creates the bucket "photos" with a page, and a key "app" of its own that may use it.
+func (f *fixture) publish(spec string) s3Client {
+	f.Helper()
+	f.ready(bucketKind, "photos", "%s", publicSite+spec)
+	f.ready(keyKind, "app", readWrite)
+	app := f.s3("app", "photos")
+	f.Must(app.put("index.html", "welcome"))
+	f.Expect(f.pageStatus()).To(gomega.Equal(http.StatusOK))
+	return app
+}
+
+// publishByHand does what an owner key can do through S3.
+func (f *fixture) publishByHand(alias string) {
+	f.Helper()
+	website := adminapi.BucketUpdate{Website: &adminapi.Website{Enabled: true, IndexDocument: "index.html"}}
+	f.Expect(f.admin.UpdateBucket(f.Context(), f.observed(alias).ID, website)).Error().To(gomega.Succeed())
+}
+
+// pageStatus returns the status of an anonymous request to the website of the bucket "photos".
+func (f *fixture) pageStatus() int {
+	status, _ := f.send(http.MethodGet, "photos.web.example")
+	return status
+}
+
+func TestDeletingABucketTurnsItsWebsiteOff(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 0)
+	f.publish("")
+
+	f.deleteAndWait(bucketKind, "photos")
+
+	f.Expect(f.pageStatus()).To(gomega.Equal(http.StatusNotFound))
+	f.Expect(f.unrevoked()).To(gomega.BeEmpty())
+
+	f.ready(bucketKind, "photos", publicSite)
+
+	f.Expect(f.pageStatus()).To(gomega.Equal(http.StatusOK), "the bucket must have kept its page")
+}
+
+func TestWaitingDeletionEndsTheAccessThatTheBucketDeclared(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	f := startHandle(t, 0)
+	f.ready(keyKind, "guest", "")
+	app := f.publish(`deletionPolicy: Delete, keyPermissions: [{keyRef: {name: guest}, read: true}],
+		websiteExposure: {ingress: {}, backendRef: {name: web}}`)
+	guest := f.s3("guest", "photos")
+	f.Eventually(guest.list).Should(gomega.Succeed())
+
+	f.Delete(bucketKind, "photos")
+
+	f.await(bucketKind, "photos", v1beta1.ReasonBucketNotEmpty)
+	f.Expect(f.pageStatus()).To(gomega.Equal(http.StatusNotFound))
+	f.Expect(f.Exists("Ingress", "photos-website")).To(gomega.BeFalse())
+	f.Eventually(guest.list).Should(beForbidden())
+	f.Expect(app.list()).To(gomega.Succeed(), "a key's own permission must stay, so that it can empty the bucket")
+
+	f.cancelDeletion(bucketKind, "photos")
+
+	f.await(bucketKind, "photos", v1beta1.ReasonSynced)
+	f.Expect(f.pageStatus()).To(gomega.Equal(http.StatusOK))
+	f.Eventually(guest.list).Should(gomega.Succeed())
+}
+
+func TestWebsiteIsTurnedOffWhenTheClusterReturns(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	f := startHandle(t, 0)
+	f.publish("")
+	f.ready(bucketKind, "back", publicSite)
+	f.deleteAndWait(clusterKind, "garage")
+
+	f.deleteAndWait(bucketKind, "photos")
+	f.deleteAndWait(bucketKind, "back")
+
+	f.Expect(f.unrevoked()).To(gomega.ConsistOf(f.observed("photos").ID, f.observed("back").ID))
+
+	f.apply(bucketKind, "back", publicSite)
+	f.applyHandle()
+
+	f.Eventually(f.unrevoked).Should(gomega.BeEmpty())
+	f.Expect(f.pageStatus()).To(gomega.Equal(http.StatusNotFound))
+	f.await(bucketKind, "back", v1beta1.ReasonSynced)
+	f.Expect(f.observed("back").Website.Enabled).To(gomega.BeTrue())
+}
+
+func TestNamespaceDeletionTurnsWebsitesOff(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	f := newFixture(t, 0)
+	stop := f.startOperator(nil, nil)
+	f.startServer()
+	f.publish("deletionPolicy: Delete")
+	f.deleteAndWait(keyKind, "app") // only the website keeps the handle now
+	stop()
+
+	f.Must(f.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}}))
+	f.Must(f.Client.DeleteAllOf(t.Context(), &corev1.Secret{}, client.InNamespace(f.Namespace)))
+	f.Delete(clusterKind, "garage")
+	f.Delete(bucketKind, "photos")
+	f.startOperator(nil, nil)
+
+	f.AwaitGone(bucketKind, "photos")
+	f.AwaitGone(clusterKind, "garage")
+	f.Expect(f.pageStatus()).To(gomega.Equal(http.StatusNotFound))
+	f.Expect(f.unrevoked()).To(gomega.BeEmpty())
+}
+
+func TestBlockedEditOfABucketTurnsItsWebsiteOff(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	var rejectsQuotas atomic.Bool
+	f := newFixture(t, 0)
+	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		if rejectsQuotas.Load() && endpointOf(request) == "UpdateBucket" {
+			body, _ := io.ReadAll(request.Body)
+			request.Body = io.NopCloser(bytes.NewReader(body))
+			if bytes.Contains(body, []byte("maxObjects")) {
+				const refusal = `{"code":"InvalidRequest","message":"refused"}`
+				return &http.Response{StatusCode: http.StatusBadRequest, Body: io.NopCloser(strings.NewReader(refusal))}, nil
+			}
+		}
+		return http.DefaultTransport.RoundTrip(request)
+	}))
+	f.startServer()
+	f.publish("")
+	rejectsQuotas.Store(true)
+
+	f.apply(bucketKind, "photos", "quotas: {maxObjects: 5}")
+
+	f.await(bucketKind, "photos", v1beta1.ReasonReconcileFailed)
+	f.Expect(f.pageStatus()).To(gomega.Equal(http.StatusNotFound))
+
+	t.Log("A GarageBucket that reclaims its bucket turns off a website that a client has configured")
+	rejectsQuotas.Store(false)
+	f.ready(bucketKind, "photos", "")
+	f.publishByHand("photos")
+	f.deleteAndWait(bucketKind, "photos")
+	f.Expect(f.pageStatus()).To(gomega.Equal(http.StatusOK))
+
+	f.ready(bucketKind, "photos", "website: {enabled: false}")
+
+	f.Expect(f.pageStatus()).To(gomega.Equal(http.StatusNotFound))
+}
+
+func TestBlockedEditOfAKeyEndsItsValidity(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	const blocked = readWrite + "secretTemplate: {name: taken}, "
+	f := startHandle(t, 0)
+	f.CreateSecret("taken", map[string]string{"other": "content"})
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "app", readWrite)
+	leaked := f.s3("app", "photos")
+	tomorrow := time.Now().Add(24 * time.Hour).UTC().Truncate(time.Second)
+
+	f.apply(keyKind, "app", blocked+"expiresAt: %q", tomorrow.Format(time.RFC3339))
+
+	f.Eventually(func() time.Time { return f.garageKey(leaked.AccessKey).Expiration }).
+		Should(gomega.BeTemporally("==", tomorrow))
+	f.Must(leaked.list())
+
+	f.apply(keyKind, "app", blocked+"rotation: {revision: leak, overlap: 0s}")
+
+	f.Eventually(leaked.list).Should(beForbidden())
+	f.Expect(f.key("app").AccessKeyID).To(gomega.Equal(leaked.AccessKey), "the rotation must be blocked")
+
+	t.Log("Reverting the edit does not make the leaked credentials valid again")
+	f.ready(keyKind, "app", readWrite)
+
+	f.Expect(leaked.list()).To(beForbidden())
+	f.Expect(f.s3("app", "photos").list()).To(gomega.Succeed())
+}
+
+func TestBlockedEditOfAClusterClosesItsServiceAndRoute(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	const (
+		open = `, network: {service: {type: LoadBalancer}},
+			s3Exposure: {hostnames: [inner.example, public.example], ingress: {}}`
+		refusedRoute = `, s3Exposure: {hostnames: [inner.example], ingress: {labels: {"not a label": x}}}`
+		closed       = ", webApi: {enabled: false}, maintenance: {suspended: true}" + refusedRoute
+	)
+	f := newFixture(t, 0)
+	f.startOperator(nil, nil)
+	f.startCluster(1)
+	service := func() corev1.ServiceSpec { return env.Get(f, "garage", &corev1.Service{}).Spec }
+	f.apply(clusterKind, "garage", clusterSpec+open, 1, 1)
+	f.Await(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonExposed)
+	f.Eventually(service).Should(gomega.HaveField("Type", corev1.ServiceTypeLoadBalancer))
+
+	f.apply(clusterKind, "garage", clusterSpec+closed, 1, 1)
+
+	f.Await(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonExposureFailed)
+	f.Expect(env.Get(f, "garage-s3", &networkingv1.Ingress{}).Spec.Rules).
+		To(gomega.ConsistOf(gomega.HaveField("Host", "inner.example")))
+	f.Eventually(service).Should(gomega.HaveField("Type", corev1.ServiceTypeClusterIP))
+	f.Expect(service().Ports).To(gomega.ConsistOf(gomega.HaveField("Name", "s3")))
+
+	t.Log("The user's own edit stays while the cluster is suspended")
+	byHand := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"type":"NodePort"}}`))
+	f.Must(f.Client.Patch(t.Context(), f.Object("Service", "garage"), byHand, client.FieldOwner("user")))
+
+	f.Consistently(service, 3*time.Second).Should(gomega.HaveField("Type", corev1.ServiceTypeNodePort))
+
+	t.Log("The earlier spec opens everything again")
+	f.apply(clusterKind, "garage", clusterSpec+open, 1, 1)
+
+	f.Await(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonExposed)
+	f.Expect(env.Get(f, "garage-s3", &networkingv1.Ingress{}).Spec.Rules).To(gomega.HaveLen(2))
+	f.Eventually(service).Should(gomega.And(
+		gomega.HaveField("Type", corev1.ServiceTypeLoadBalancer), gomega.HaveField("Ports", gomega.HaveLen(2))))
+}
