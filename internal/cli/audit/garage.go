@@ -32,6 +32,13 @@ var garageChecks = []check[garageCluster]{
 		fix:     "Create the cluster with PVCs or node-local pools.",
 	},
 	{
+		name:    "grace-period",
+		find:    garageCluster.gracePeriod,
+		verdict: Failed,
+		fix: "Let the rollout finish, and exempt the Pods from any admission policy that raises their " +
+			"terminationGracePeriodSeconds.",
+	},
+	{
 		name:    "coverage",
 		find:    garageCluster.coverage,
 		verdict: Warning,
@@ -60,7 +67,14 @@ type garageCluster struct {
 
 func (c garageCluster) replicas(context.Context) (string, error) {
 	hasTooFew := render.Factor(c.object) < minReplicas
-	return when(hasTooFew, "With fewer than three replicas, requests fail during every restart."), nil
+	return when(hasTooFew, "With fewer than three replicas, requests fail during every restart, and a failed overwrite "+
+		"can lose the object."), nil
+}
+
+func (c garageCluster) gracePeriod(context.Context) (string, error) {
+	return c.podsWith("Evicting these Pods can lose objects that are being overwritten", func(pod *corev1.Pod) bool {
+		return ptr.Deref(pod.Spec.TerminationGracePeriodSeconds, 0) > render.GracePeriodSeconds
+	})
 }
 
 func (c garageCluster) persistence(context.Context) (string, error) {

@@ -95,3 +95,23 @@ func TestExplainReadsEventsOfAPendingPod(t *testing.T) {
 		}
 	}
 }
+
+func TestExplainReportsAMissingDefaultStorageClass(t *testing.T) {
+	const cause = "no persistent volumes available for this claim and no storage class is set"
+	live := readerOf(
+		&corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data", UID: "pvc"}},
+		event("pvc", 1, corev1.EventTypeNormal, "FailedBinding", cause),
+	)
+	pod := &corev1.Pod{
+		Status: corev1.PodStatus{Phase: corev1.PodPending},
+		Spec: corev1.PodSpec{Volumes: []corev1.Volume{{VolumeSource: corev1.VolumeSource{
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"},
+		}}}},
+	}
+
+	got := pods.Explain(t.Context(), live, pod)
+
+	if want := "PVC data is unbound: " + cause; got != want {
+		t.Errorf("Explain() = %q, want %q", got, want)
+	}
+}
