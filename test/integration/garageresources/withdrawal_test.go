@@ -206,7 +206,7 @@ func TestBlockedEditOfAClusterClosesItsServiceAndRoute(t *testing.T) {
 	t.Parallel()
 	const (
 		open = `, network: {service: {type: LoadBalancer}},
-			s3Exposure: {hostnames: [inner.example, public.example], ingress: {}}`
+			s3Exposure: {hostnames: [inner.example, public.example], ingress: {ingressClassName: edge}}`
 		refusedRoute = `, s3Exposure: {hostnames: [inner.example], ingress: {labels: {"not a label": x}}}`
 		closed       = ", webApi: {enabled: false}, maintenance: {suspended: true}" + refusedRoute
 	)

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 	toolsevents "k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -40,7 +41,7 @@ func (rejecting) Apply(context.Context, runtime.ApplyConfiguration, ...client.Ap
 }
 
 func (r rejecting) Patch(ctx context.Context, object client.Object, patch client.Patch, _ ...client.PatchOption) error {
-	if r.rejectsPatches {
+	if r.rejectsPatches || patch.Type() == types.ApplyPatchType {
 		return errRejected
 	}
 	return r.Client.Patch(ctx, object, patch)
