@@ -48,7 +48,11 @@ func narrowService(ctx context.Context, env step.Env, cluster *v1beta2.GarageClu
 		return nil
 	}
 
-	setSpec := func(next *corev1.Service) { next.Spec = narrowed }
+	setSpec := func(next *corev1.Service) {
+		next.Spec = narrowed
+		// Without its digest, the Service is applied again even if the user reverts the edit.
+		delete(next.Annotations, env.Applier.DigestAnnotation)
+	}
 	if _, err := apply.Patch(ctx, env.Client, live, setSpec, client.FieldOwner(env.Applier.Owner)); err != nil {
 		return fmt.Errorf("closing what Service %s must no longer expose: %w", name, err)
 	}

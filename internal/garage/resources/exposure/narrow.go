@@ -39,7 +39,11 @@ func (w Writer) Narrow(ctx context.Context, wanted Route) error {
 		return nil
 	}
 
-	setSpec := func(next *unstructured.Unstructured) { next.Object["spec"] = spec }
+	setSpec := func(next *unstructured.Unstructured) {
+		next.Object["spec"] = spec
+		// Without its digest, the route is applied again even if the user reverts the edit.
+		unstructured.RemoveNestedField(next.Object, "metadata", "annotations", w.Applier.DigestAnnotation)
+	}
 	if _, err := apply.Patch(ctx, w.Applier.Client, live, setSpec, client.FieldOwner(w.Applier.Owner)); err != nil {
 		return w.Remove(ctx, kind)
 	}
