@@ -32,12 +32,12 @@ func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, v
 	earlier, why := beforeLoss(verified, vanished)
 	switch choice {
 	case task.Newest:
-		return chosen.Run, "", false
+		return chosen.Run, checkUnfinished(onlyVerified(copies), chosen), false
 	case task.BeforeLoss:
 		return verified[earlier].Run, "", false
 	}
 
-	doubts := []string{why, checkWriter(verified, own), checkNewest(copies, chosen)}
+	doubts := []string{why, checkWriter(verified, own), checkUnfinished(copies, chosen), checkNewest(copies, chosen)}
 	doubts = slices.DeleteFunc(doubts, func(doubt string) bool { return doubt == "" })
 	doubt = strings.Join(doubts, ", and ")
 	if vanished && doubt == "" {
@@ -46,13 +46,21 @@ func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, v
 	return chosen.Run, doubt, false
 }
 
-// checkNewest doubts the chosen copy if it is unfinished, or if a newer one that was passed over may have more.
+// checkUnfinished doubts the chosen copy if a newer, unfinished one has more. Clients have then used the item since.
+func checkUnfinished(newestFirst []Copy, chosen Copy) string {
+	for _, c := range newestFirst {
+		if c.Unfinished && c.Run > chosen.Run && c.Weight > chosen.Weight {
+			return "its newer copy in " + c.Run + " has more entries, but was taken after an unfinished restore or copy, " +
+				"so only naming that run selects it"
+		}
+	}
+	return ""
+}
+
+// checkNewest doubts the chosen copy if it is unfinished, or if a newer one that failed verification may have more.
 func checkNewest(newestFirst []Copy, chosen Copy) string {
 	if chosen.Unfinished {
 		return "all of its verified copies were taken after an unfinished restore or copy"
-	}
-	if newest := newestFirst[0]; newest.Unfinished && newest.Weight > chosen.Weight { // clients have used it since
-		return "its newer copy in " + newest.Run + " was taken after an unfinished restore or copy, but has more entries"
 	}
 
 	newest := onlyFinished(newestFirst)[0]
