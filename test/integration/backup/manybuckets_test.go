@@ -37,7 +37,8 @@ type slowGarage struct {
 	calls map[string]int
 	// streak counts the requests since the last list of buckets, with which each reconcile begins.
 	streak, longestStreak int
-	// updatesAtDeletion is the number of UpdateBucket requests before the last DeleteKey.
+	// updatesAtDeletion is the number of UpdateBucket requests before the first DeleteKey since take. That deletes
+	// the key of the Job, whereas the record of an unfinished restore stays until the buckets have their settings.
 	updatesAtDeletion int
 }
 
@@ -50,7 +51,7 @@ func (g *slowGarage) RoundTrip(r *http.Request) (*http.Response, error) {
 	if endpoint == "ListBuckets" {
 		g.streak = 0
 	}
-	if endpoint == "DeleteKey" {
+	if endpoint == "DeleteKey" && g.calls[endpoint] == 1 {
 		g.updatesAtDeletion = g.calls["UpdateBucket"]
 	}
 	g.longestStreak = max(g.longestStreak, g.streak)
