@@ -34,6 +34,7 @@ spec:
         'cluster.nats.mikluko.io/accept-kept-replica': {'kinds': 'NatsCluster', 'typo': '/accept-ke|t-replica$'},
         'cluster.nats.mikluko.io/accept-meta-group-change': {'kinds': 'NatsCluster', 'typo': '/accept-meta-|group-change$'},
         'cluster.nats.mikluko.io/accept-repair-step': {'kinds': 'NatsCluster', 'typo': '/accept-re|pair-step$'},
+        'cluster.nats.mikluko.io/accept-restart-loss': {'kinds': 'NatsCluster', 'typo': '/accept-re|tart-loss$'},
         'cluster.nats.mikluko.io/accept-server-loss': {'kinds': 'NatsCluster', 'typo': '/accept-se|rver-loss$'},
         'cluster.nats.mikluko.io/dismiss-lost-messages': {'kinds': 'NatsCluster', 'typo': '/dismiss-lo|t-messages$'},
         'cluster.nats.mikluko.io/force-delete': {'kinds': 'NatsCluster', 'typo': '/force-|delete$'},

@@ -24,6 +24,7 @@ var helpPages = map[string]map[string]string{
 		"MemoryBelowLimit":  "troubleshooting/nats.md#a-server-cannot-write",
 		"StorageWritable":   "troubleshooting/nats.md#a-server-cannot-write",
 		"StreamsCopied":     "troubleshooting/nats.md#a-copy-stands-still",
+		"RestartKeepsData":  "troubleshooting/nats.md#a-restart-would-lose-data",
 		"Creation":          "troubleshooting/nats.md#a-new-cluster-gets-no-pods",
 		"Validation":        "troubleshooting/nats.md#no-changes-are-applied",
 		"RollingRestart":    "troubleshooting/nats.md#a-rollout-is-stuck",

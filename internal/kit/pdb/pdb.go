@@ -33,25 +33,33 @@ type Member struct {
 	// Name is the value of the Pod label that identifies the member.
 	Name  string
 	State State
+	// Protected is true if the member's eviction would lose data, whatever its state.
+	Protected bool
 }
 
-// Restrict changes budget to refuse evictions if any member is Impaired or Down, and reports whether it did. Members
-// that are Down can still be evicted. An Impaired member may still be part of a quorum, so it can be evicted only if it
-// is the only unhealthy one. label is the key of the Pod label that contains Member.Name.
+// Restrict changes budget to refuse evictions if any member is Impaired, Down or Protected, and reports whether it did.
+// Members that are Down can still be evicted. An Impaired member may still be part of a quorum, so it can be evicted
+// only if it is the only unhealthy one. A Protected member never can. label is the key of the Pod label that contains
+// Member.Name.
 func Restrict(budget *policyv1.PodDisruptionBudget, label string, members []Member) bool {
 	byState := map[State][]string{}
+	var protected []string
 	for _, member := range members {
 		byState[member.State] = append(byState[member.State], member.Name)
+		if member.Protected {
+			protected = append(protected, member.Name)
+		}
 	}
 
 	exempt := byState[Down]
 	impaired := byState[Impaired]
-	if len(exempt)+len(impaired) == 0 {
+	if len(exempt)+len(impaired)+len(protected) == 0 {
 		return false
 	}
 	if len(exempt) == 0 && len(impaired) == 1 {
 		exempt = impaired
 	}
+	exempt = slices.DeleteFunc(exempt, func(name string) bool { return slices.Contains(protected, name) })
 
 	budget.Spec.MinAvailable = nil
 	budget.Spec.MaxUnavailable = new(intstr.FromInt32(0))

@@ -68,3 +68,18 @@ func TestDebouncerToleratesOnlyBriefLagOfHealthyMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestProtectedMemberIsNeverExempt(t *testing.T) {
+	for _, state := range []State{Healthy, Impaired, Down} {
+		budget := &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}}}
+
+		restricted := Restrict(budget, "member", []Member{{Name: "a", State: state, Protected: true}})
+
+		if !restricted {
+			t.Errorf("state %d: the budget allows evictions", state)
+		}
+		if exemptions := budget.Spec.Selector.MatchExpressions; len(exemptions) > 0 {
+			t.Errorf("state %d: the selector has %v, want no exemption", state, exemptions)
+		}
+	}
+}

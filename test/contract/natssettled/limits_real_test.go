@@ -4,6 +4,7 @@ package natssettled
 
 import (
 	"context"
+	"os"
 	"testing"
 	"time"
 
@@ -217,6 +218,48 @@ func TestRestartAppliesTheAgeLimitToMessagesThatNeverExpire(t *testing.T) {
 
 		g.Expect(r.counts("plain", 2)).To(gomega.Equal([]uint64{0}))
 		g.Expect(r.counts("marked", 2)).To(gomega.Equal([]uint64{1}))
+	})
+}
+
+// A restart thus takes nothing from a message whose TTL is merely longer than the age limit.
+func TestRunningServerAppliesTheAgeLimitToALongerTTL(t *testing.T) {
+	onEachVersion(t, func(t *testing.T) {
+		t.Helper()
+		r := start(t, 1, 0)
+		js, _ := r.createStream(jetstream.StreamConfig{Name: "S", MaxAge: time.Second, AllowMsgTTL: true})
+
+		must.Return(js.Publish(t.Context(), "S", nil, jetstream.WithMsgTTL(time.Hour)))(t)
+
+		gomega.NewWithT(t).Eventually(r.stateOf, timeout, pollInterval).WithArguments(r.servers[0], "S").
+			Should(gomega.And(gomega.HaveField("LastSeq", uint64(1)), gomega.HaveField("Messages", uint64(0))))
+	})
+}
+
+func TestRestartRefusesAPushConsumerThatInheritsAnAckLimit(t *testing.T) {
+	onEachVersion(t, func(t *testing.T) {
+		t.Helper()
+		g := gomega.NewWithT(t)
+		r := start(t, 1, 0)
+		js, stream := r.createStream(jetstream.StreamConfig{Name: "S", Retention: jetstream.InterestPolicy})
+		must.Return(stream.CreatePushConsumer(t.Context(),
+			jetstream.ConsumerConfig{Durable: "push", DeliverSubject: "out", AckPolicy: jetstream.AckNonePolicy}))(t)
+		r.publishBatch(js, "S")
+		config := stream.CachedInfo().Config
+		config.ConsumerLimits.MaxAckPending = 100
+		must.Return(js.UpdateStream(t.Context(), config))(t)
+		verdict := r.wait("the edit", healthy)
+		g.Expect(verdict.Hazards(r.servers[0].Name)).
+			To(gomega.ConsistOf(gomega.HaveField("Stream.InvalidConsumers", []string{"push"})))
+
+		must.Succeed(t, r.servers[0].Stop())
+		must.Succeed(t, r.servers[0].Start())
+
+		g.Eventually(os.ReadFile, timeout, pollInterval).WithArguments(r.servers[0].Log()).
+			Should(gomega.ContainSubstring("consumer requires ack policy for max ack pending"))
+		r.wait("the server to be back", healthy)
+		r.publishBatch(r.connect(), "S")
+		g.Expect(r.stateOf(r.servers[0], "S").Consumers).To(gomega.BeZero())
+		g.Expect(r.counts("S", 2*batchSize)).To(gomega.ConsistOf(gomega.BeNumerically("<=", batchSize)))
 	})
 }
 

@@ -128,6 +128,21 @@ func TestCopyThatHasDroppedMessagesOfAnInterestStreamIsReported(t *testing.T) {
 	}).Status.SuspectedStreams[0]
 	t.Log(l.plugin("status demo"))
 	l.Expect(d.Intact).To(gomega.ContainElement(source))
+
+	t.Log("The consumer does not stay with a leader that would skip messages.")
+	l.Eventually(func() error {
+		body := fmt.Appendf(nil, `{"placement":{"preferred":%q}}`, d.Damaged[0])
+		_, err := js.Conn().Request("$JS.API.CONSUMER.LEADER.STEPDOWN.events.idle", body, time.Second)
+		return err
+	}).Should(gomega.Succeed())
+	leader := func() (string, error) {
+		consumer, err := js.Consumer(t.Context(), config.Name, "idle")
+		if err != nil {
+			return "", err
+		}
+		return consumer.CachedInfo().Cluster.Leader, nil
+	}
+	l.Eventually(leader).WithPolling(time.Second).MustPassRepeatedly(5).Should(gomega.BeElementOf(d.Intact))
 	l.Expect(l.allowedEvictions()).To(gomega.Equal(1))
 	l.Expect(l.untilVerified("after").Verification.Result).To(gomega.Equal(common.Differs))
 }

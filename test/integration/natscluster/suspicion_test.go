@@ -250,8 +250,8 @@ func TestMessagesThatACrashRevivesAreNoDamageOfTheOtherReplicas(t *testing.T) {
 func TestLimitThatIsRaisedDuringAnOutageIsReportedAndRepaired(t *testing.T) {
 	const (
 		batchSize = 100
-		// outage covers the restart that a change excuses, and the polls until the controller sees that change.
-		outage = 4 * time.Minute
+		// outage is as short as a slow restart, and lets all messages pass the old age limit.
+		outage = 90 * time.Second
 	)
 	l := startDisksUnder(t, 1, "", scrubbing)
 	js, end := connect(t, l.clientURL("demo-0"))
@@ -263,7 +263,7 @@ func TestLimitThatIsRaisedDuringAnOutageIsReportedAndRepaired(t *testing.T) {
 	}
 
 	limited := []jetstream.StreamConfig{
-		{Name: "aged", Replicas: 3, MaxAge: 2 * time.Minute},
+		{Name: "aged", Replicas: 3, MaxAge: outage, Duplicates: time.Second},
 		{Name: "counted", Replicas: 3, MaxMsgs: 10},
 		{Name: "interest", Replicas: 3, Retention: jetstream.InterestPolicy},
 		{Name: "latest", Replicas: 3, MaxMsgsPerSubject: 1},

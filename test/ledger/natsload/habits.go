@@ -45,6 +45,8 @@ type profile struct {
 	isUnread bool
 	// isPurged is true if the application also purges, deletes and rolls up messages.
 	isPurged bool
+	// keepsForever is true if some of its messages never expire.
+	keepsForever bool
 	// isMirrored is true if another stream mirrors it.
 	isMirrored bool
 	// isScaled is true if each round also changes the stream from one replica to all, or back.
@@ -66,7 +68,10 @@ func profiles(prefix string, isFragile bool) []profile {
 			opening: (*editedStream).addIdleConsumer,
 		},
 		{name: "queue", config: config{Retention: jetstream.WorkQueuePolicy}},
-		{name: "ttl", config: config{AllowMsgTTL: true, AllowRollup: true, SubjectDeleteMarkerTTL: 2 * time.Second}},
+		{
+			name: "ttl", config: config{AllowMsgTTL: true, AllowRollup: true, SubjectDeleteMarkerTTL: 2 * time.Second},
+			keepsForever: true,
+		},
 		{name: "purged", config: config{AllowRollup: true}, isPurged: true},
 		{name: "archive", isMirrored: true},
 		{name: "mirror", config: config{

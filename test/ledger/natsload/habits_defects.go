@@ -42,7 +42,13 @@ func (d *defectGuard) allows(p profile, c streamConfig, version string) bool {
 	// A restarted memory replica applies the transform to older messages too, which then displace those of other subjects.
 	canDisplace := c.Storage == jetstream.MemoryStorage && c.SubjectTransform != nil && c.MaxMsgsPerSubject > 0
 
-	return !canHang && !canBreakMirror && !canDropMessages && !canFailRollup && !canDisplace
+	return !canHang && !canBreakMirror && !canDropMessages && !canFailRollup && !canDisplace && !expiresAtStart(p, c)
+}
+
+// expiresAtStart reports whether a restart during a run would delete the messages that never expire. The operator
+// rightly blocks restarts and evictions then.
+func expiresAtStart(p profile, c streamConfig) bool {
+	return p.keepsForever && c.MaxAge > 0 && c.MaxAge < week && c.SubjectDeleteMarkerTTL == 0
 }
 
 // removesNewest reports whether a file store can remove a message while an older one of its subject stays.

@@ -78,7 +78,11 @@ func (s *editedStream) message(random generator) *nats.Msg {
 		message.Header.Set(jetstream.MsgIDHeader, fmt.Sprint(random.IntN(1000)))
 	}
 	if s.allowsTTL.Load() && random.oneIn(2) {
-		message.Header.Set(jetstream.MsgTTLHeader, pick(random, "1s", "3s", "30s", "never"))
+		longest := "24h"
+		if s.keepsForever {
+			longest = "never"
+		}
+		message.Header.Set(jetstream.MsgTTLHeader, pick(random, "1s", "3s", "30s", longest))
 	}
 	if s.isPurged && random.oneIn(20) {
 		message.Header.Set(jetstream.MsgRollup, pick(random, jetstream.MsgRollupSubject, jetstream.MsgRollupAll))

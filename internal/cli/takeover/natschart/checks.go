@@ -212,6 +212,10 @@ func (r *run) checkServers(ctx context.Context, ready []*corev1.Pod, plan *takeo
 		plan.Block("The cluster is not healthy: %s. Repair it, or wait until it has recovered", why)
 	}
 
+	if why := whyHarmful(verdict); why != "" {
+		plan.Block("The servers cannot restart yet: %s", why)
+	}
+
 	plan.Notes = append(plan.Notes, describeMemoryStreams(verdict)...)
 	return first
 }
@@ -237,7 +241,11 @@ func (r *run) noteLosses(ctx context.Context, plan *takeover.Plan) {
 		}
 	}
 
-	notes := describeMemoryStreams(settled.Judge(settled.Observe(ctx, r.Monitor, targets, true)))
+	verdict := settled.Judge(settled.Observe(ctx, r.Monitor, targets, true))
+	notes := describeMemoryStreams(verdict)
+	if why := whyHarmful(verdict); why != "" { // it delays the takeover, but no rollback
+		notes = append(notes, "Before the next server moves: "+why)
+	}
 	plan.Notes = append(plan.Notes, notes...)
 	plan.BackNotes = notes
 	if r.servers()[0].newPVC.Annotations[v1beta1.AnnotationPredecessorResolver] != "" {

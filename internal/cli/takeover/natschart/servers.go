@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -18,6 +19,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
@@ -257,6 +260,11 @@ func whyDamaged(verdict settled.Verdict) string {
 		return ""
 	}
 	return "the replicas of " + msgfmt.Names(slices.Sorted(maps.Keys(damaged))) + " differ"
+}
+
+// whyHarmful returns what the servers would lose when they start again, with the remedies, or "".
+func whyHarmful(verdict settled.Verdict) string {
+	return strings.TrimSuffix(wait.Describe(disruption.CheckForeignStart(verdict)), ".")
 }
 
 // awaitHealthy waits until every server runs, in whichever Pod has its volume, and no check objects.

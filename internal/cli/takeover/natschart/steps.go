@@ -223,7 +223,7 @@ func (r *run) checkMovable(ctx context.Context, s server) error {
 	if successor.Annotations[v1beta1.AnnotationPredecessor] == "" || successor.DeletionTimestamp != nil {
 		return r.explain(ctx, "the operator has not created Pod "+render.PodName(s.name), v1beta1.ConditionProgressing)
 	}
-	return r.awaitHealthy(ctx, whyUnhealthy, whyDamaged)
+	return r.awaitHealthy(ctx, whyUnhealthy, whyDamaged, whyHarmful)
 }
 
 // explain returns a *takeover.WaitingError with the message of one of the NatsCluster's conditions.

@@ -189,7 +189,16 @@ type StreamConfig struct {
 	Sealed       bool          `json:"sealed,omitempty"`
 	Mirror       struct {
 		Name string `json:"name,omitempty"`
+		// External is set if the origin is in another account or domain.
+		External *struct{} `json:"external,omitempty"`
 	} `json:"mirror,omitzero"`
+	// Sources has one element for each source.
+	Sources        []struct{}    `json:"sources,omitempty"`
+	MarkerTTL      time.Duration `json:"subject_delete_marker_ttl,omitempty"`
+	AllowSchedules bool          `json:"allow_msg_schedules,omitempty"`
+	ConsumerLimits struct {
+		MaxAckPending int `json:"max_ack_pending,omitempty"`
+	} `json:"consumer_limits,omitzero"`
 	Transform struct {
 		Source      string `json:"src,omitempty"`
 		Destination string `json:"dest,omitempty"`
@@ -263,6 +272,9 @@ type ConsumerConfig struct {
 	// AckPolicy and FlowControl determine which positions are possible.
 	AckPolicy   string `json:"ack_policy,omitempty"`
 	FlowControl bool   `json:"flow_control,omitempty"`
+	// DeliverSubject is set for a push consumer. MaxAckPending is 0 if the consumer inherits that limit.
+	DeliverSubject string `json:"deliver_subject,omitempty"`
+	MaxAckPending  int    `json:"max_ack_pending,omitempty"`
 }
 
 // Group is the Raft group of a stream or consumer as one of its members sees it.

@@ -22,7 +22,7 @@ func (r *reconciliation) moveLeaders(ctx context.Context) outcome.Outcome {
 		return outcome.Continue()
 	}
 
-	r.report.Damage.Misled = repair.MoveLeaders(ctx, r.env, r.snap)
+	r.report.Damage.Misled = repair.MoveLeaders(ctx, r.env, r.snap, r.damage.ShortCopies)
 	r.memory.copies.Run(ctx, r.env, r.snap)
 	return outcome.Continue()
 }

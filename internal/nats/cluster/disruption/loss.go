@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
-// The values of the argument ungated of Loss and TotalLoss.
+// The values of the argument ungated of Loss, PodLoss and TotalLoss.
 const (
 	// Gated is a restart that waits for the gates.
 	Gated = false
@@ -21,9 +21,19 @@ const (
 	Ungated = true
 )
 
-// Loss returns what deleting the server's Pod discards: the memory streams that have no other replica. If ungated is
-// true, it includes the file streams on ephemeral storage, for which the Evacuated gate would block a restart.
+// Loss returns what a restart of the server discards: the PodLoss, and the part of the StartLoss that the user has
+// accepted. If ungated is true, it includes the rest, for which CheckStart would block the restart.
 func Loss(cluster *v1beta1.NatsCluster, server observe.Server, verdict settled.Verdict, ungated bool) loss.Loss {
+	hazards := hazardsOn(server, verdict)
+	if !ungated {
+		hazards, _ = split(cluster, hazards)
+	}
+	return append(PodLoss(cluster, server, verdict, ungated), lossOf(hazards)...)
+}
+
+// PodLoss returns what deleting the server's Pod discards: the memory streams that have no other replica. If ungated is
+// true, it includes the file streams on ephemeral storage, for which the Evacuated gate would block a restart.
+func PodLoss(cluster *v1beta1.NatsCluster, server observe.Server, verdict settled.Verdict, ungated bool) loss.Loss {
 	if cluster.Spec.JetStream == nil || server.Pod == nil {
 		return nil
 	}
@@ -53,19 +63,19 @@ func wholeIfEmpty(stream loss.Item) loss.Item {
 	return stream
 }
 
-// TotalLoss returns the Loss of the named servers, or of all servers.
+// TotalLoss returns the Loss of the named servers, or of all servers. It names each stream once.
 func TotalLoss(snap observe.Snapshot, ungated bool, names ...string) loss.Loss {
 	var lost loss.Loss
 	for _, server := range snap.Known() {
 		if len(names) == 0 || slices.Contains(names, server.Name) {
-			lost = append(lost, Loss(snap.Cluster, server, snap.Settled, ungated)...)
+			lost = append(lost, Loss(snap.Cluster, server, snap.Settled, ungated).Without(lost)...)
 		}
 	}
 	return lost
 }
 
 // ShutdownLoss returns what stopping all servers at once discards, sorted by name: every memory stream, and the
-// streams whose replicas are all on ephemeral storage.
+// streams whose replicas are all on ephemeral storage. What the servers lose when they start again follows.
 func ShutdownLoss(snap observe.Snapshot) loss.Loss {
 	if snap.Cluster.Spec.JetStream == nil {
 		return nil
@@ -92,5 +102,5 @@ func ShutdownLoss(snap observe.Snapshot) loss.Loss {
 	}
 
 	slices.SortFunc(lost, func(a, b loss.Item) int { return cmp.Compare(a.Name, b.Name) })
-	return slices.Compact(lost.Without(kept))
+	return append(slices.Compact(lost.Without(kept)), lossOf(allHazards(snap))...)
 }

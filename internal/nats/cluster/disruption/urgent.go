@@ -31,9 +31,10 @@ func Recovering(servers observe.Servers, verdict settled.Verdict, now time.Time,
 	})
 }
 
-// UrgentLoss returns what deleting the Pod may discard. Replicas in the Pod count unless the others are current.
+// UrgentLoss returns what deleting the Pod may discard. Replicas in the Pod count unless the others are current. It
+// omits the StartLoss, for which no revocation waits.
 func UrgentLoss(cluster *v1beta1.NatsCluster, server observe.Server, verdict settled.Verdict) loss.Loss {
-	lost := Loss(cluster, server, verdict, Ungated)
+	lost := PodLoss(cluster, server, verdict, Ungated)
 	process := verdict.Servers[server.Name]
 	inPod := process.Memory.Used > 0 || (server.Ephemeral() && process.File.Used > 0)
 	if len(lost) == 0 && inPod && !verdict.Settled {

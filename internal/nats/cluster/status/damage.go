@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -67,6 +68,13 @@ func agreement(r Report) []metav1.Condition {
 		"some replicas are unavailable, or are still being compared")}
 }
 
+func (r Report) suspectsInterestStream() bool {
+	return slices.ContainsFunc(r.Damage.Streams, func(d v1beta1.DamagedStream) bool {
+		g := r.Settled.Replicas[d.GroupReference]
+		return replicas.IsSuspected(d) && len(d.Intact) > 0 && g.On(d.Intact[0]).Rules.FollowConsumers
+	})
+}
+
 func damageWaits(r Report, journal *v1beta1.RepairStatus) []wait.Wait {
 	return withMeasures(r, r.Damage.Waits(r.snapshot(), journal))
 }
@@ -117,6 +125,7 @@ func previewRepair(r Report) (steps preview.Steps) {
 		steps.Note(preview.Wait, "These steps repeat for any damaged streams that the status has no room for")
 	}
 
+	steps.Note(preview.Blocked, wait.Describe(disruption.CheckStart(r.snapshot(), servers...)))
 	steps.Discard("the servers restart", disruption.TotalLoss(r.snapshot(), disruption.Gated, servers...))
 	steps.Discard("a replica to keep was chosen", damage.ChosenLoss(r.Cluster))
 	return steps

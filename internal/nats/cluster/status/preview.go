@@ -121,6 +121,7 @@ func previewRollout(r Report) (steps preview.Steps) {
 
 	snap := r.snapshot()
 	var lost loss.Loss
+	var gated []string
 	for _, name := range plannedNames(r) {
 		reason, restarts := r.Restarts[name]
 		if !restarts {
@@ -138,8 +139,12 @@ func previewRollout(r Report) (steps preview.Steps) {
 			steps.Note(preview.Wait, damage.CheckStop(snap, snap.Known().Get(name)).Cause)
 		}
 		forced := rollout.Force(snap, name).Given()
-		lost = append(lost, disruption.TotalLoss(snap, forced, name)...)
+		lost = append(lost, disruption.TotalLoss(snap, forced, name).Without(lost)...)
+		if !forced {
+			gated = append(gated, name)
+		}
 	}
+	steps.Note(preview.Blocked, wait.Describe(disruption.CheckStart(snap, gated...)))
 	steps.Discard("the servers restart", lost)
 	steps.Note(preview.Caution, describeSmallExporter(r, r.plannedPod, false /* isWarning */))
 
@@ -148,7 +153,7 @@ func previewRollout(r Report) (steps preview.Steps) {
 	}
 	for _, w := range r.Rollout.Gates {
 		switch {
-		case rollout.IsUnschedulable(w): // reported above
+		case rollout.IsUnschedulable(w), w.Gate == disruption.GateHarmless: // reported above
 		case w.Gate.NeedsUser() && !removalLeads(r) && !snap.Repairing():
 			steps.Note(preview.Blocked, wait.Describe(w))
 		default:

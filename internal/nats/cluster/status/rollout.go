@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
@@ -65,6 +66,9 @@ func forceRemedies(r Report) []wait.Remedy {
 		return []wait.Remedy{rollout.Force(snap, server).Remedy(fmt.Sprintf(format, server))}
 	}
 	gate := step.First(r.Rollout.Gates...).Gate
+	if gate == disruption.GateHarmless { // it has its own consent, which skips no other gate
+		return nil
+	}
 	onlyLossBlocks := gate == rollout.GateEvacuated || gate == damage.GateRepaired
 	if !onlyLossBlocks {
 		if i := slices.IndexFunc(snap.Known(), podStuck); i >= 0 {

@@ -424,6 +424,8 @@ func (r Report) operationsPoll(resync time.Duration, now time.Time) time.Duratio
 		return step.WhenBusy
 	case r.Damage.Unconfirmed || r.Damage.Unmeasured || slices.ContainsFunc(r.Cluster.Status.Servers, isRefilling):
 		return step.WhenUnsettled
+	case r.suspectsInterestStream(): // an election can make the shorter replica a leader
+		return step.WhenUnsettled
 	case r.Removal != nil || len(r.Cluster.Status.Waits) > 0 || disconnected:
 		return wait.Poll(r.Cluster.Status.Waits, now, step.WhenUnsettled)
 	}

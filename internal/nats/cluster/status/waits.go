@@ -13,6 +13,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/evictions"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
@@ -34,6 +36,7 @@ const (
 	opExpansion      = "Expansion"
 	opCARotation     = "CARotation"
 	opWithdrawal     = "Withdrawal"
+	opEviction       = "Eviction"
 	opCleanup        = "Cleanup"
 	opDeletion       = "Deletion"
 	opHealth         = wait.Health
@@ -76,6 +79,10 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 		waits = append(waits, of(opCleanup, removal.CheckLeftoverPVCs(r.Cluster.Namespace, next.LeftoverPVCs...))...)
 	}
 
+	if !wait.Has(changes, disruption.GateHarmless) { // otherwise the same remedies are listed already
+		waits = append(waits, of(opEviction, evictions.CheckBudget(r.snapshot()))...)
+	}
+
 	neverCreated := len(r.snapshot().Known().Running()) == 0 && len(waits) > 0
 	if !r.skipped(opHealth) && !neverCreated && !slices.ContainsFunc(changes, coversHealth) {
 		problem := diagnose(r, checkHealth(r, next), now)
@@ -116,7 +123,7 @@ func (r Report) skipped(operation string) bool {
 		return r.Repair == nil
 	case autorecovery.Operation:
 		return r.Recovery == nil
-	case damage.Operation, wait.Maintenance, opValidation, opWithdrawal, opCleanup, opDeletion:
+	case damage.Operation, wait.Maintenance, opValidation, opWithdrawal, opEviction, opCleanup, opDeletion:
 		return false
 	}
 

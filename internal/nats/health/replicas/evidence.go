@@ -47,7 +47,7 @@ func (e Evidence) lacking(kept, other Replica) seqset.Set {
 	if kept.State == Current { // it has stored these since its scan began
 		wanted = wanted.Without(seqset.Between(files.Last+1, kept.Last.Max))
 	}
-	if kept.Expiring && other.Expiring {
+	if kept.mayExpireLike(other.Contents) {
 		wanted = wanted.Within(kept.First.Max, math.MaxInt64)
 	}
 

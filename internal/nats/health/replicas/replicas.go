@@ -52,6 +52,10 @@ type Contents struct {
 	Age time.Duration
 	// Expiring is true if the Age is near its limit, which each server enforces by its own clock.
 	Expiring bool
+	// Overdue is true if a message has stayed well past that limit in every reply, as one with Nats-TTL: never does.
+	Overdue bool
+	// AllowsTTL is true if clients can publish such messages, and DeletesAcknowledged unless the retention is Limits.
+	AllowsTTL, DeletesAcknowledged bool
 	// InMemory is true for a memory stream.
 	InMemory bool
 	// Rules are those of the latest reply.
@@ -73,6 +77,7 @@ func Sample(first, last, messages uint64) Contents {
 
 // Join adds earlier replies of the same process.
 func (c Contents) Join(earlier Contents) Contents {
+	c.Overdue = c.Overdue && earlier.Overdue && !c.mayBeExpiringSince(earlier)
 	c.First = c.First.join(earlier.First)
 	c.Last = c.Last.join(earlier.Last)
 	c.Messages = c.Messages.join(earlier.Messages)
@@ -82,6 +87,20 @@ func (c Contents) Join(earlier Contents) Contents {
 	c.Expiring = c.Expiring || earlier.Expiring
 	c.Samples = c.Samples + earlier.Samples
 	return c
+}
+
+// mayBeExpiringSince reports whether the server may just be slow to remove its expired messages. It is not if a first
+// message has stayed for two replies, or if clients can publish lasting messages, and displace or consume them.
+func (c Contents) mayBeExpiringSince(earlier Contents) bool {
+	hasStayed := earlier.Samples > 1 || c.First == earlier.First
+	hasTurnover := c.DeletesAcknowledged || c.Rules.PerSubject > 0 || Replica{Contents: c}.IsFull()
+	isExplained := c.AllowsTTL && hasTurnover
+	return !hasStayed && !isExplained
+}
+
+// mayExpireLike reports whether the age limit can explain that c lacks the first messages of other.
+func (c Contents) mayExpireLike(other Contents) bool {
+	return c.Expiring && other.Expiring && !other.Overdue
 }
 
 // CanHideMissingFile reports whether a scan could take the messages of a missing file for deleted ones. It tells
@@ -118,7 +137,7 @@ func (c Contents) lacks(other Contents) bool {
 		return false
 	case hasHole && other.isContiguous():
 		return true
-	case c.Expiring && other.Expiring && !c.First.meets(other.First):
+	case c.mayExpireLike(other) && !c.First.meets(other.First):
 		return false
 	}
 	return c.fewer(other) > 0 || (hasHole && other.fewer(c) == 0)

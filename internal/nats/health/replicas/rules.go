@@ -112,6 +112,14 @@ func (g Group) Unexplained(c Causes) (servers []string) {
 // CountsDiffer reports whether a replica counts fewer messages than another, beyond the tolerance.
 func (g Group) CountsDiffer() bool { return len(g.Unexplained(Causes{})) > 0 }
 
+// LacksOverdue reports whether the server's replica begins after a message that another keeps despite the age limit.
+// A restart deletes those, and leaves files that look as if the messages had expired.
+func (g Group) LacksOverdue(server string) bool {
+	return slices.ContainsFunc(g.Current(), func(other Replica) bool {
+		return other.Overdue && other.First.below(g.On(server).First)
+	})
+}
+
 // HasEverySequence reports whether the counts alone show that the server's replica lacks no message of another.
 func (g Group) HasEverySequence(server string) bool {
 	r := g.On(server)

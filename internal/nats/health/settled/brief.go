@@ -18,6 +18,10 @@ func (a *Answer) isNew(created time.Time) bool {
 
 // pollLimit returns the number of polls after which a check ends. It waits for longer if only new groups are unsettled.
 func pollLimit(o Observation, v Verdict) int {
+	if len(v.Groups) == 0 {
+		return maxPolls
+	}
+
 	isNew := map[string]bool{}
 	for _, answer := range responding(o.Servers) {
 		for _, report := range answer.Reports {

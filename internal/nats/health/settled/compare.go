@@ -37,6 +37,8 @@ func contents(stream monitorapi.Stream, now time.Time) *replicas.Contents {
 	c.Expiring = stream.Config.MaxAge > 0 && c.Age > stream.Config.MaxAge-excuse.MaxSkew
 	c.InMemory = stream.Config.Storage == "memory"
 	c.Rules = rulesOf(stream)
+	c.AllowsTTL = stream.Config.AllowMsgTTL
+	c.DeletesAcknowledged = deletesAcknowledged(stream)
 	return &c
 }
 
@@ -175,6 +177,7 @@ func (v *Verdict) compareGroup(g merged, tolerance replicas.Tolerance) replicas.
 
 		if h.Contents != nil {
 			group.Replicas[i].Contents = *h.Contents
+			group.Replicas[i].Overdue = h.Contents.Overdue && !v.mirrorsPlainStream(g.Group, h.name)
 		}
 		if !g.Moving && !slices.Contains(v.Down, h.name) {
 			group.Replicas[i].State = v.stateOf(g, h, group.Leader)

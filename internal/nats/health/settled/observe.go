@@ -249,6 +249,7 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 		report.LastSeq = stream.State.LastSeq
 		report.Empty = stream.State.Messages == 0
 		report.Contents = contents(stream, a.Start.Add(a.Uptime))
+		report.Contents.Overdue = a.isOverdue(stream)
 		if deletesAcknowledged(stream) {
 			report.Ephemeral = stream.Ephemeral
 		}
@@ -326,7 +327,7 @@ const (
 
 // Check observes the cluster and returns its verdict. While the worst problem is a leaderless or lagging group, or
 // replicas differ by more than is tolerated, it polls for about a second and merges the observations; see
-// Observation.Merge.
+// Observation.Merge. It also reads a second time if a restart would delete an overdue message.
 func Check(
 	ctx context.Context, api MonitorAPI, targets []Target, jetstream bool, tolerated ...v1beta1.ToleratedDifference,
 ) Verdict {
@@ -412,7 +413,14 @@ func poll(ctx context.Context, observe func() (Observation, func())) Verdict {
 
 	pollTime := time.Since(start) + pollInterval
 	verdict := Judge(observed)
-	for polls := 1; verdict.mayClearSoon() && polls < pollLimit(observed, verdict); polls++ {
+	for polls := 1; polls < pollLimit(observed, verdict); polls++ {
+		pause := pollInterval
+		if verdict.needsSecondReading() {
+			pause = stayTime
+		} else if !verdict.mayClearSoon() {
+			break
+		}
+
 		// The second poll is always tried, because one shows no busy stream as current. It also skips the health checks.
 		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < pollTime && polls > 1 {
 			break
@@ -420,7 +428,7 @@ func poll(ctx context.Context, observe func() (Observation, func())) Verdict {
 		select {
 		case <-ctx.Done():
 			return verdict
-		case <-time.After(pollInterval):
+		case <-time.After(pause):
 		}
 
 		next, releaseNext := observe()

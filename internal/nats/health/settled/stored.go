@@ -31,6 +31,7 @@ type StoredStream struct {
 	Retention string
 	// LastSeq is the sequence of the last message that the replica has stored, or 0.
 	LastSeq uint64
+	StartSettings
 }
 
 // AllowsZone reports whether the stream's placement tags admit a server in the zone.
@@ -59,6 +60,7 @@ func storedStream(account string, stream monitorapi.Stream) StoredStream {
 		out.Replicas = config.Replicas
 		out.ZoneTags = lists.Filter(config.Placement.Tags, isZoneTag)
 		out.Retention = config.Retention
+		out.StartSettings = startSettings(stream)
 		out.Reserved = min(max(config.MaxBytes, 0), MaxReserved) * int64(max(config.Replicas, 1))
 	}
 	return out

@@ -36,6 +36,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -265,7 +266,7 @@ func (s Step) closeConnections(ctx context.Context, servers, marked observe.Serv
 		errs = append(errs, s.report(ctx, msgfmt.Names(remotes), plan.overdue.Name+" has not closed it in time"))
 	}
 	if plan.restart != nil {
-		errs = append(errs, s.restart(ctx, *plan.restart))
+		errs = append(errs, s.restart(ctx, *plan.restart, verdict))
 	}
 
 	var w wait.Wait
@@ -302,13 +303,14 @@ func (s Step) lostGrant(ctx context.Context, servers observe.Servers) bool {
 }
 
 // restart is no transaction, because a revocation must not wait for an observation that the remote can delay.
-func (s Step) restart(ctx context.Context, server observe.Server) error {
+func (s Step) restart(ctx context.Context, server observe.Server, verdict settled.Verdict) error {
 	_, remotes := parseMark(server.ConfigMap)
 	if err := s.Applier.Delete(ctx, server.Pod, apply.At(server.Pod)); err != nil {
 		return s.reportFailure(ctx, msgfmt.Names(remotes), err)
 	}
 	s.Events.Warning(s.Cluster, server.Pod, "RemoteWithdrawn", "Restart", fmt.Sprintf(
 		"Restarting server %s to close leaf remote %s, because it cannot be reloaded", server.Name, msgfmt.Names(remotes)))
+	s.Events.Discard(s.Cluster, server.Pod, "server "+server.Name+" restarts", disruption.StartLoss(server, verdict))
 	return nil
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -104,7 +105,19 @@ func applyBudget(
 	return nil
 }
 
+// CheckBudget blocks while the budget refuses evictions because they would lose data. A budget that the user has fixed
+// or disabled waits for nothing.
+func CheckBudget(snap observe.Snapshot) wait.Wait {
+	if spec := snap.Cluster.Spec.PodDisruptionBudget; !spec.IsEnabled() || spec.IsFixed() {
+		return wait.Wait{}
+	}
+	return disruption.CheckStart(snap, snap.Known().Names()...)
+}
+
 func whyRestricted(snap observe.Snapshot) string {
+	if harmful := CheckBudget(snap); harmful.Blocks() {
+		return "Healthy servers cannot be evicted: " + harmful.Cause + ". See status.waits"
+	}
 	if quorum := snap.Quorum().Check(snap.Known().Names()...); quorum.Blocks() {
 		return "Healthy servers cannot be evicted: " + quorum.Cause
 	}
@@ -125,6 +138,7 @@ func budgetMembers(snap observe.Snapshot) []pdb.Member {
 	frozen := snap.Repairing() ||
 		slices.ContainsFunc(names, func(name string) bool { return len(damage.RestartLoss(snap.Cluster, name)) > 0 })
 	allAreNeeded := lists.All(names, snap.Settled.NeededForMetaQuorum) // one that is offline closes the budget itself
+	protected := CheckBudget(snap).Members
 	members := make([]pdb.Member, 0, len(names))
 	for _, name := range names {
 		state := memberState(servers.Get(name), snap.Settled)
@@ -134,7 +148,7 @@ func budgetMembers(snap observe.Snapshot) []pdb.Member {
 		if frozen || allAreNeeded {
 			state = max(state, pdb.Impaired)
 		}
-		members = append(members, pdb.Member{Name: name, State: state})
+		members = append(members, pdb.Member{Name: name, State: state, Protected: slices.Contains(protected, name)})
 	}
 	return members
 }
@@ -191,16 +205,28 @@ func Groups(ctx context.Context, nats *observe.Observer) ([]redundancy.Group, er
 	}
 
 	groups := view.raftGroups(observed.Placement())
-	for _, name := range view.all.Servers {
-		// raftGroups reports a silent server as unknown.
-		lost := disruption.TotalLoss(snap, disruption.Ungated, name).WithoutEmpty()
-		if len(lost) > 0 && !slices.Contains(snap.Settled.Silent, name) {
-			volatile := view.group(settled.PlacedGroup{Servers: []string{name}})
-			volatile.Loss = lost
-			groups = append(groups, volatile)
-		}
+	for _, server := range view.servers {
+		groups = append(groups, view.losses(snap, server)...)
 	}
 	return groups, nil
+}
+
+// losses returns a group for what the server loses with its Pod, and one for what it loses when it starts again.
+func (v replicaView) losses(snap observe.Snapshot, server observe.Server) (groups []redundancy.Group) {
+	alone := settled.PlacedGroup{Servers: []string{server.Name}}
+	lost := disruption.PodLoss(snap.Cluster, server, snap.Settled, disruption.Ungated).WithoutEmpty()
+	if len(lost) > 0 && !slices.Contains(snap.Settled.Silent, server.Name) { // raftGroups reports that as unknown
+		volatile := v.group(alone)
+		volatile.Loss = lost
+		groups = append(groups, volatile)
+	}
+
+	if w := disruption.CheckStart(snap, server.Name); w.Blocks() {
+		harmed := v.group(alone)
+		harmed.Refusal = "Loses data, because " + wait.Describe(w)
+		groups = append(groups, harmed)
+	}
+	return groups
 }
 
 // replicaView has what is needed to tell which members of a group are available. all is a group of every server.

@@ -26,6 +26,9 @@ var (
 // lastDay is how long before its expiry a certificate restarts a server that could otherwise be reloaded later.
 const lastDay = 24 * time.Hour
 
+// acceptsOldLogins is the cause of a restart that revokes access.
+const acceptsOldLogins = "still accepts the previous logins"
+
 // Credentials are what the servers' Secrets contain.
 type Credentials struct {
 	// AccountsRevision identifies the logins. It is "" if there are none, or they are unknown.
@@ -95,7 +98,7 @@ func whyOutdated(snap observe.Snapshot, server observe.Server, wanted Credential
 	hasOldLogins := render.MountsAccounts(server.Pod.Spec) && wanted.AccountsRevision != "" &&
 		process.AccountsRevision != wanted.AccountsRevision
 	if hasOldLogins && !canReload {
-		return "still accepts the previous logins"
+		return acceptsOldLogins
 	}
 
 	// What prevents a reload, such as a ConfigMap that the user is editing, can end before the certificate does.
@@ -132,6 +135,9 @@ func checkSafe(
 	}
 	if damaged := damage.CheckUrgentStop(snap, server); damaged.Blocks() {
 		return closed(damaged.Cause).With(damaged.Remedies...).With(restart)
+	}
+	if harmful := disruption.CheckStart(snap, server.Name); harmful.Blocks() && why != acceptsOldLogins {
+		return closed(harmful.Cause).With(harmful.Remedies...)
 	}
 	if unschedulable.Blocks() {
 		return closed(unschedulable.Cause).With(unschedulable.Remedies...).With(restart)

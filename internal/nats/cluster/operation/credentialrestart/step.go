@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
 	"github.com/holdfast-dev/holdfast/internal/kit/transaction"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -67,6 +68,8 @@ func restart(ctx context.Context, env step.Env, snap observe.Snapshot, wanted Cr
 
 	env.Events.Action(snap.Cluster, pod, "CredentialsChanged", "Restart",
 		"Restarting server "+plan.next+", which "+plan.why+" and cannot be reloaded")
+	lost := disruption.StartLoss(snap.Known().Get(plan.next), snap.Settled)
+	env.Events.Discard(snap.Cluster, pod, "server "+plan.next+" restarts", lost)
 	return nil
 }
 

@@ -86,7 +86,8 @@ func (in Input) checkRepair(server observe.Server) []wait.Wait {
 		paused = step.Paused(in.Cluster)
 	}
 
-	lost := disruption.Loss(in.Cluster, server, in.Settled, disruption.Gated)
+	lost := append(disruption.PodLoss(in.Cluster, server, in.Settled, disruption.Gated),
+		disruption.StartLoss(server, in.Settled)...)
 	return wait.Closed(
 		paused,
 		repair.CheckSupported(server),

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -219,8 +220,8 @@ func (v view) checkMetaLog() wait.Wait {
 	return wait.Wait{}
 }
 
-// checkOtherDamage protects the last ready server, the meta group's quorum, and the streams for which the server's
-// replica is not rebuilt.
+// checkOtherDamage protects the last ready server, the meta group's quorum, the streams for which the server's
+// replica is not rebuilt, and those that its next start would harm.
 func (v view) checkOtherDamage() wait.Wait {
 	force := rollout.Force(v.Snapshot, v.step.Server)
 	wasForced := v.journal.Forced != nil // the annotation is removed before the restart
@@ -250,7 +251,7 @@ func (v view) checkOtherDamage() wait.Wait {
 		wait.Do("Unless this repairs the meta group, cancel it and repair that stream first"),
 		force.Remedy("Otherwise restart the server anyway"),
 	}
-	return step.First(w, damage.CheckMemory(v.Snapshot, v.step.Server))
+	return step.First(w, damage.CheckMemory(v.Snapshot, v.step.Server), disruption.CheckStart(v.Snapshot, v.step.Server))
 }
 
 // checkTrim blocks the restart of a kept replica that another replica will lead meanwhile.

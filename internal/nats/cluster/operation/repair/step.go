@@ -315,13 +315,16 @@ func (a Actor) writeRequests(ctx context.Context, snap observe.Snapshot, journal
 }
 
 // MoveLeaders moves the leaders of damaged streams and their consumers to a replica that is intact, or that a
-// confirmed repair keeps. It returns the groups that a smaller replica still leads.
-func MoveLeaders(ctx context.Context, env step.Env, snap observe.Snapshot) []settled.Group {
+// confirmed repair keeps. unlisted has further entries than those of the status. It returns the groups that a smaller
+// replica still leads.
+func MoveLeaders(
+	ctx context.Context, env step.Env, snap observe.Snapshot, unlisted []v1beta1.DamagedStream,
+) []settled.Group {
 	ctx, cancel := context.WithTimeout(ctx, observe.LeadTime)
 	defer cancel()
 	var misled []settled.Group
 	repair := damage.ConfirmedRepair(snap)
-	for _, d := range replicas.Entries(snap.Cluster.Status) {
+	for _, d := range slices.Concat(replicas.Entries(snap.Cluster.Status), unlisted) {
 		to, consumers := repairplan.LeaderMoves(d, snap.Settled.Replicas[d.GroupReference], repair)
 		for _, consumer := range consumers {
 			id := settled.Group{Account: d.Account, Stream: d.Stream, Consumer: consumer}

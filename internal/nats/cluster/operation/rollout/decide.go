@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
@@ -136,9 +137,9 @@ func (v view) isHealthy(name string) bool {
 	return answers && server.IsServing() && !server.MarkedForRestart()
 }
 
-// mustStay reports whether the server's Node or a foreign object keeps it from restarting.
+// mustStay reports whether the server's Node, its streams or a foreign object keep it from restarting.
 func (v view) mustStay(name string) bool {
-	return v.Unschedulable[name].Blocks() || v.checkNames(name).Blocks()
+	return v.Unschedulable[name].Blocks() || v.Harm[name].Blocks() || v.checkNames(name).Blocks()
 }
 
 // checkNames returns NameConflict if the server is healthy. A restart may be what any other server needs.
@@ -324,7 +325,8 @@ func journal(in Input, servers observe.Servers, waiting []Step, plan Plan, now m
 // onlyStays reports whether the next step waits, and only for the quorum or the reasons of mustStay.
 func onlyStays(plan Plan) bool {
 	isReason := func(w wait.Wait) bool {
-		return IsUnschedulable(w) || w.Gate == apply.GateNames || w.Gate == observe.GateQuorum
+		others := []wait.Gate{apply.GateNames, observe.GateQuorum, disruption.GateHarmless}
+		return IsUnschedulable(w) || slices.Contains(others, w.Gate)
 	}
 	return len(plan.Gates) > 0 && lists.All(plan.Gates, isReason)
 }
@@ -360,6 +362,7 @@ var (
 func (v view) closedGates() []wait.Wait {
 	return wait.Check(v, checkSettled, checkReadyAndLogins, checkTargetRevision, checkStreamsKept,
 		func(v view) wait.Wait { return v.Damage[v.next] },
+		func(v view) wait.Wait { return v.Harm[v.next] },
 		func(v view) wait.Wait { return v.Unschedulable[v.next] },
 		func(v view) wait.Wait { return v.checkNames(v.next) },
 		func(v view) wait.Wait {
@@ -375,7 +378,7 @@ func journalName(gate wait.Gate) v1beta1.GateName {
 		return v1beta1.GateReady
 	case damage.GateCompared, observe.GateChecked, observe.GateQuorum:
 		return v1beta1.GateSettled
-	case observe.GateListed, damage.GateRepaired:
+	case observe.GateListed, damage.GateRepaired, disruption.GateHarmless:
 		return v1beta1.GateEvacuated
 	}
 	return v1beta1.GateName(gate.Name)

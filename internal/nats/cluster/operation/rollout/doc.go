@@ -9,7 +9,8 @@
 //
 // No step starts while a server is down, a Raft group has no leader, a member is offline or behind, or any of this is
 // unknown. Gates never time out. A server is also not restarted while it has the only replica of a file stream on
-// ephemeral storage. Memory streams do not block a restart; Loss names them.
+// ephemeral storage, or while its next start would lose data; see disruption.CheckStart. Memory streams with one
+// replica do not block a restart; Loss names them.
 //
 // A running server is not restarted if its new Pod could not be scheduled on its volume's Node. The others go first,
 // and a replacement can then move it. No healthy server is restarted while another owner has a name of the cluster.

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -53,6 +54,8 @@ type Input struct {
 	Removing string
 	// Damage blocks the restart of each server that may have the only intact replica of a stream.
 	Damage map[string]wait.Wait
+	// Harm blocks the restart of each server that would lose data when it starts again.
+	Harm map[string]wait.Wait
 	// Unschedulable blocks the restart of each running server whose new Pod could not be scheduled.
 	Unschedulable map[string]wait.Wait
 	// NameConflict blocks the step of each healthy server while an object such as a Service has another owner.
@@ -80,6 +83,7 @@ func (a Actor) input(observed observe.Snapshot, changes reload.Plan) Input {
 		Repairing:       snap.Repairing(),
 		Settled:         snap.Settled,
 		Damage:          map[string]wait.Wait{},
+		Harm:            map[string]wait.Wait{},
 		Journal:         cluster.Status.Rollout,
 		Restarts:        changes.Restarts(),
 		EverUp:          snap.EverUp(),
@@ -107,6 +111,7 @@ func (a Actor) input(observed observe.Snapshot, changes reload.Plan) Input {
 	for _, server := range snap.Known() {
 		in.Served[server.Name] = served(server, observe.LastSeen(cluster, server.Name))
 		in.Damage[server.Name] = damage.CheckStop(observed, server)
+		in.Harm[server.Name] = disruption.CheckStart(observed, server.Name)
 		if server.Unfinished(a.Applier, in.Target) { // finishing a creation needs no restart
 			delete(in.Restarts, server.Name)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -73,10 +74,12 @@ func checkTemplate(
 		scheduling.Restart{Member: server.Name, Pod: server.Pod, Current: current.Spec, Next: next})
 }
 
-// IsHeld reports whether the plan, which may be nil, waits for a Node or a name. That can last in a healthy cluster.
+// IsHeld reports whether the plan, which may be nil, waits for a Node, a name or a change of a stream. That can last
+// in a healthy cluster.
 func (a Actor) IsHeld(plan *Plan) bool {
 	return plan != nil && plan.Step == nil && slices.ContainsFunc(plan.Gates, func(w wait.Wait) bool {
-		return IsUnschedulable(w) || (a.NameConflict.Blocks() && w.Gate == a.NameConflict.Gate)
+		isNameConflict := a.NameConflict.Blocks() && w.Gate == a.NameConflict.Gate
+		return IsUnschedulable(w) || isNameConflict || w.Gate == disruption.GateHarmless
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/agent"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 )
@@ -118,13 +119,13 @@ func hasRecovered(snap observe.Snapshot, server observe.Server) bool {
 }
 
 // keepsData reports whether everything that the server stores is on a PVC, or in memory on healthy peers too, and
-// whether no damaged replica can overwrite it.
+// whether neither a damaged replica nor the next start can remove any of it.
 func keepsData(snap observe.Snapshot, server observe.Server) bool {
 	process := snap.Settled.Servers[server.Name]
 	if len(damage.RestartLoss(snap.Cluster, server.Name)) > 0 || damage.CheckStop(snap, server).Blocks() {
 		return false
 	}
-	if server.Ephemeral() || len(process.InMemory) > 0 {
+	if server.Ephemeral() || len(process.InMemory) > 0 || disruption.CheckStart(snap, server.Name).Blocks() {
 		return false
 	}
 

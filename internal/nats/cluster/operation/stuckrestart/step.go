@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/transaction"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/agent"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -143,6 +144,8 @@ func deletePod(ctx context.Context, env step.Env, snap observe.Snapshot, server,
 
 	env.Events.Action(snap.Cluster, pod, "RecoveryRestart", "Restart",
 		fmt.Sprintf("Restarting server %s once, because %s", server, cause))
+	lost := disruption.StartLoss(snap.Known().Get(server), snap.Settled)
+	env.Events.Discard(snap.Cluster, pod, "server "+server+" restarts", lost)
 	return nil
 }
 

@@ -53,6 +53,9 @@ type Result struct {
 	Loss v1beta1.MessageLoss
 	// Unconfirmed is true if a finding has yet to be confirmed, and Unmeasured if the effect of a change has yet to be.
 	Unconfirmed, Unmeasured bool
+	// ShortCopies has the findings without an entry in which a new replica of an Interest stream lacks messages. A
+	// consumer that such a replica leads skips them for good, so its leader moves before the finding is confirmed.
+	ShortCopies []v1beta1.DamagedStream
 	// Misled lists the streams and consumers that a damaged replica leads, and that the controller has not moved.
 	Misled []settled.Group
 }
@@ -110,7 +113,21 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 		Tolerated:   tolerated.listed(),
 		Unconfirmed: len(since) > 0,
 		Unmeasured:  unmeasured,
+		ShortCopies: t.shortCopies(found, entries),
 	}
+}
+
+// shortCopies returns Result.ShortCopies.
+func (t *Tracker) shortCopies(
+	found map[settled.Group]replicas.Group, entries map[settled.Group]v1beta1.DamagedStream,
+) (copies []v1beta1.DamagedStream) {
+	for id, g := range found {
+		_, isListed := entries[id]
+		if h := t.histories[id]; h != nil && !isListed && h.isShortCopy(g) && !g.IsSampledOnce() {
+			copies = append(copies, entry(id, g, time.Time{}))
+		}
+	}
+	return sorted(copies)
 }
 
 // listed returns the entries that fit in the status. Those of a repair always do, because it ends without them.

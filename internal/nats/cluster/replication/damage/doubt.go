@@ -56,8 +56,10 @@ func (h *history) postpones(snap observe.Snapshot, g replicas.Group, now time.Ti
 		return true
 	case slices.ContainsFunc(g.Damaged, func(server string) bool { return slices.Contains(h.late, server) }):
 		return false // a comparison would pass; see IsLate
+	case slices.ContainsFunc(g.Damaged, g.LacksOverdue):
+		return false // a comparison would take those messages for expired
 	case g.On(g.Damaged[0]).InMemory:
-		if lists.All(g.Damaged, hasRun) { // a running server loses nothing from its memory
+		if lists.All(g.Damaged, hasRun) && !h.isShortCopy(g) { // a running server loses nothing from its memory
 			h.unsaved = h.unsaved.Join(toleranceFor(g))
 			return true
 		}
@@ -66,6 +68,14 @@ func (h *history) postpones(snap observe.Snapshot, g replicas.Group, now time.Ti
 		return false
 	}
 	return h.awaitsComparison(g, now)
+}
+
+// isShortCopy reports whether a new replica of an Interest stream counts fewer messages than another. It drops those
+// that arrive before its consumers.
+func (h *history) isShortCopy(g replicas.Group) bool {
+	return replicas.LacksMessages(g.Reason) && slices.ContainsFunc(g.Damaged, func(server string) bool {
+		return slices.Contains(h.copied, server) && g.On(server).Rules.FollowConsumers
+	})
 }
 
 // awaitsComparison opens a doubt unless there is one, and reports whether its result is still expected.

@@ -23,9 +23,6 @@ import (
 const (
 	// applyTime is how long a server may need to apply a change that it already reports.
 	applyTime = 5 * time.Second
-	// restartTime is how long a server may be away after a change, and still be excused by it. The server returns with
-	// the old rules, so after an outage it deletes many messages that the clients rely on.
-	restartTime = 3 * time.Minute
 	// inFlight is added to each measured difference, for the deletions that only some replicas had applied.
 	inFlight = 8
 )
@@ -104,10 +101,12 @@ type history struct {
 	// changed has the servers that have applied that change, and changedAt is when the last cause was observed.
 	changed   []string
 	changedAt time.Time
-	// outdatedAt is when each server was first seen to have missed a change that keeps more messages.
-	outdatedAt map[string]time.Time
-	// late has the servers that learned of it after more than restartTime, until the replicas match.
+	// outdated has the servers that are away, and have missed a change that keeps more messages.
+	outdated []string
+	// late has the servers that have returned from that, until the replicas match.
 	late []string
+	// copied has the servers with a new replica, until the replicas match.
+	copied []string
 	// baseline is the tolerance from before them, so that one replica's explained difference hides no loss of another.
 	baseline replicas.Tolerance
 	// unsaved is added to the status until that has it, so that a failed write loses nothing.
@@ -127,6 +126,8 @@ type sighting struct {
 	rules replicas.Rules
 	// store identifies the replica's disk, or its process if it is in memory.
 	store string
+	// process is the ID of its server.
+	process string
 }
 
 // A position has the lowest first sequence, the highest last sequence and the lowest count of the current replicas.
@@ -180,12 +181,14 @@ func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances,
 		}
 		if g.Matches() {
 			h.late = nil
+			h.copied = nil
 		}
 
 		entry := replicas.EntryOf(entries, id)
 		if isRebuilt(snap, entry) {
 			g.Tolerance.Accepted = seqset.Range{}
 		}
+		h.noteLate(g, snap)
 		h.noteChanges(g, snap, now)
 		all[id] = h.advance(g, entry.Damaged, now)
 		unmeasured = unmeasured || (!h.changedAt.IsZero() && len(g.Current()) > 1)
@@ -232,10 +235,7 @@ func (h *history) noteChanges(g replicas.Group, snap observe.Snapshot, now time.
 
 	previous := h.latest
 	for _, r := range current {
-		seen := sighting{rules: r.Rules, store: storeOf(r, snap)}
-		if h.isOverdue(r.Server, now) && h.sightings[r.Server].store == seen.store {
-			h.late = lists.Unique(append(h.late, r.Server))
-		}
+		seen := sighting{rules: r.Rules, store: storeOf(r, snap), process: snap.Settled.Servers[r.Server].ID}
 		if before := cmp.Or(h.sightings[r.Server], previous, seen); before.rules != seen.rules {
 			h.causes.Change = h.causes.With(before.rules, seen.rules)
 			h.changed = lists.Unique(append(h.changed, r.Server))
@@ -243,9 +243,11 @@ func (h *history) noteChanges(g replicas.Group, snap observe.Snapshot, now time.
 		}
 		if h.wasComplete && h.sightings[r.Server].store != seen.store {
 			h.causes.Copies = lists.Unique(append(h.causes.Copies, r.Server))
+			h.copied = lists.Unique(append(h.copied, r.Server))
 			h.changedAt = now
 		}
-		if slices.Contains(h.changed, r.Server) && h.causes.CanHaveTrimmed(r) {
+		isExcused := slices.Contains(h.changed, r.Server) && !slices.Contains(h.late, r.Server)
+		if isExcused && h.causes.CanHaveTrimmed(r) {
 			h.causes.First = max(h.causes.First, r.First.Max)
 		}
 		h.sightings[r.Server] = seen
@@ -260,7 +262,7 @@ func (h *history) noteChanges(g replicas.Group, snap observe.Snapshot, now time.
 	if !h.wasComplete {
 		h.assumeRules(snap)
 	}
-	h.noteOutdated(g, now)
+	h.noteOutdated(g)
 }
 
 // assumeRules gives the present rules to the servers that have been away since before the first observation.
@@ -270,39 +272,6 @@ func (h *history) assumeRules(snap observe.Snapshot) {
 			h.sightings[server] = sighting{rules: h.latest.rules, store: storeOf(replicas.Replica{Server: server}, snap)}
 		}
 	}
-}
-
-// noteOutdated records since when each absent server has had rules that keep less than those of a current replica. A
-// server that replies receives the change too, even if it is not current.
-func (h *history) noteOutdated(g replicas.Group, now time.Time) {
-	earlier := h.outdatedAt
-	h.outdatedAt = nil
-	for server, seen := range h.sightings {
-		since, wasOutdated := earlier[server]
-		keepsMore := func(r replicas.Replica) bool { return seen.rules.MayKeepLess(r.Rules) }
-		isAbsent := g.On(server).Samples == 0
-		if (!isAbsent && !wasOutdated) || !slices.ContainsFunc(g.Current(), keepsMore) {
-			continue
-		}
-
-		if h.outdatedAt == nil {
-			h.outdatedAt = map[string]time.Time{}
-		}
-		h.outdatedAt[server] = cmp.Or(since, now)
-	}
-}
-
-// isOverdue reports whether the server has had such rules for longer than a restart takes.
-func (h *history) isOverdue(server string, now time.Time) bool {
-	since, isOutdated := h.outdatedAt[server]
-	return isOutdated && now.Sub(since) > restartTime
-}
-
-// IsLate reports whether the server returns from an outage with rules that keep less than the stream's. Its files look
-// as if those rules had been in force, so only the counts show what it has deleted.
-func (t *Tracker) IsLate(id settled.Group, server string) bool {
-	h := t.histories[id]
-	return h != nil && (slices.Contains(h.late, server) || h.isOverdue(server, t.observedAt))
 }
 
 func storeOf(r replicas.Replica, snap observe.Snapshot) string {

@@ -29,6 +29,8 @@ type timeline struct {
 	// isSingle is true while only the leader has a replica.
 	isSingle bool
 	inMemory bool
+	// isExpiring is true if every replica begins with a message at the age limit.
+	isExpiring bool
 	// age is that of the first message.
 	age         time.Duration
 	raftGroup   string
@@ -44,7 +46,10 @@ type stored struct {
 	// behind is the number of the last messages that it has yet to apply.
 	behind  uint64
 	process string
+	uptime  time.Duration
 	isDown  bool
+	// isOverdue is true if its first message has outlived the age limit.
+	isOverdue bool
 	// hasWriteError is true if the server replies, but no replica on it counts as current.
 	hasWriteError bool
 }
@@ -76,6 +81,8 @@ func (l *timeline) snapshot() observe.Snapshot {
 		contents.Created = l.created
 		contents.Age = l.age
 		contents.InMemory = l.inMemory
+		contents.Overdue = s.isOverdue
+		contents.Expiring = l.isExpiring
 
 		meta := settled.Report{Raft: true, Leader: l.leader, Replicas: 3, AccountName: "shop", Members: members}
 		stream := meta
@@ -91,7 +98,7 @@ func (l *timeline) snapshot() observe.Snapshot {
 			reports = reports[:1]
 		}
 
-		facts := settled.ServerFacts{ID: s.process}
+		facts := settled.ServerFacts{ID: s.process, Uptime: s.uptime}
 		facts.Health.WriteFailed = s.hasWriteError
 		answer := fact.Known(settled.Answer{ServerFacts: facts, JetStreamUp: true, Reports: reports})
 		if s.isDown {
@@ -292,7 +299,7 @@ func TestOnlyDifferencesThatBeganWithAChangeAreExplained(t *testing.T) {
 			l.servers["b"].process = "new"
 			l.trim(1, 500, 1)
 		}},
-		"a server returns with its old limit": {want: healthy, events: func(l *timeline) {
+		"a server returns with its old limit": {want: suspected, events: func(l *timeline) {
 			l.rules.MaxMessages = 5000
 			l.settle()
 			l.servers["b"].isDown = true
@@ -353,7 +360,7 @@ func TestOnlyDifferencesThatBeganWithAChangeAreExplained(t *testing.T) {
 }
 
 // The server on b is away while a limit is raised, and applies the old one to the messages that it has missed.
-func TestRaisedLimitExplainsARestartButNoOutage(t *testing.T) {
+func TestRaisedLimitExplainsNothingOnAServerThatMissedIt(t *testing.T) {
 	for name, tc := range map[string]struct {
 		before, after replicas.Rules
 		remove        func(*stored)
@@ -376,7 +383,7 @@ func TestRaisedLimitExplainsARestartButNoOutage(t *testing.T) {
 		},
 		"subject": {before: bucket(1), remove: func(b *stored) { b.gaps = 1000 }},
 	} {
-		for absence, want := range map[time.Duration]string{restartTime: healthy, restartTime + 1: suspected} {
+		for absence, polls := range map[string]int{"unobserved": 0, "brief": 1, "long": 60} {
 			l := newTimeline()
 			l.hasSidecars = true
 			l.rules = tc.before
@@ -384,17 +391,19 @@ func TestRaisedLimitExplainsARestartButNoOutage(t *testing.T) {
 			b := l.servers["b"]
 			b.isDown = true
 			l.rules = tc.after
-			l.poll(time.Second)
-			l.poll(time.Minute)
+			for range polls {
+				l.poll(10 * time.Second)
+			}
 
 			l.last = 6000
 			b.isDown = false
+			b.process = "restarted"
 			tc.remove(b)
-			l.poll(absence - time.Minute)
 			l.settle()
 
-			if got := l.verdict(); got != want || len(l.tracker.Doubted("b")) > 0 {
-				t.Errorf("%s after %s: got %s and doubts about %v, want %s", name, absence, got, l.tracker.Doubted("b"), want)
+			if got := l.verdict(); got != suspected || len(l.tracker.Doubted("b")) > 0 {
+				t.Errorf("%s, %s absence: got %s and doubts about %v, want a suspicion", name, absence, got,
+					l.tracker.Doubted("b"))
 			}
 		}
 	}

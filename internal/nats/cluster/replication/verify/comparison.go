@@ -187,10 +187,11 @@ func (c *comparison) plan(snap observe.Snapshot, state agent.State, tracker *dam
 
 		o, isOutlined := outlines[id]
 		isLate := tracker.IsLate(id, c.server)
+		onlyCountsTell := own.InMemory || !replicas.LacksMessages(g.Reason) || isLate || g.LacksOverdue(c.server)
 		switch {
 		case isLate && own.State != replicas.Current:
 			c.results.add(id, scrub.Surplus{Unknown: "it is catching up after an outage"})
-		case slices.Contains(g.Damaged, c.server) && (own.InMemory || !replicas.LacksMessages(g.Reason) || isLate):
+		case slices.Contains(g.Damaged, c.server) && onlyCountsTell:
 			c.results.add(id, scrub.Surplus{Unknown: "its counts differ, which is not confirmed yet"})
 		case own.InMemory || g.HasEverySequence(c.server):
 		case !isOutlined:
