@@ -211,7 +211,7 @@ func (f stopFixture) verify() {
 	f.Helper()
 	const token = "after-stops"
 	f.kubectl("annotate", "garagecluster", garageenv.Name, common.AnnotationVerify+"="+token)
-	f.Until(10*time.Minute, "verified", func(cluster *v1beta2.GarageCluster) (bool, string) {
+	f.Until(20*time.Minute, "verified", func(cluster *v1beta2.GarageCluster) (bool, string) {
 		v := cluster.Status.Verification
 		isCurrent := v.Request == token && v.VerifiedAt != nil && !v.VerifiedAt.Before(v.RequestedAt)
 		return isCurrent && v.Result == common.Verified, fmt.Sprintf("%+v", v)

@@ -10,6 +10,7 @@ spec:
     compressionLevel: none
   network:
     rpcTimeout: 12s # a verification waits twice this long on each node
+  workers: {resyncWorkerCount: 4, resyncTranquility: 0} # a verification otherwise pauses after each block
   storage:
     replicas: 3
     metadata:
