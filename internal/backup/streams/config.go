@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -33,7 +34,9 @@ func (r *Restore) config(archived object, current *description) object {
 		return config
 	}
 	// The existing stream shows what suits this cluster, and which resource manages the name.
-	config["num_replicas"] = current.Config["num_replicas"]
+	if !r.hasOnlyDefaultReplicas(current) || current.Config.number("num_replicas") < archived.number("num_replicas") {
+		config["num_replicas"] = current.Config["num_replicas"]
+	}
 	config["placement"] = current.Config["placement"]
 	if marked := current.Config.child("metadata"); marked.text(identityKey) != "" {
 		maps.DeleteFunc(metadata, isMarker)
@@ -44,6 +47,14 @@ func (r *Restore) config(archived object, current *description) object {
 		}
 	}
 	return config
+}
+
+// hasOnlyDefaultReplicas reports whether the stream is the unused one of a resource that does not set replicas. That
+// number is a default for new streams. The account may have no room for as many replicas of the copy.
+func (r *Restore) hasOnlyDefaultReplicas(current *description) bool {
+	marker := current.Config.child("metadata")
+	isDeclared := slices.Contains(strings.Fields(marker.text(fieldsKey)), "num_replicas")
+	return r.wasUnused && marker.text(identityKey) != "" && !isDeclared
 }
 
 // detach keeps a copy apart from the live streams. A mirror or sources would repeat what happened after the backup, and

@@ -34,6 +34,7 @@ const (
 	ownerKey     = markerPrefix + "owner"
 	identityKey  = markerPrefix + "identity"
 	clusterKey   = markerPrefix + "kubernetes-cluster"
+	fieldsKey    = markerPrefix + "fields"
 )
 
 const (
