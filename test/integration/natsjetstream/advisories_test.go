@@ -64,6 +64,24 @@ func TestChangesByClientsAreNoticedWithoutAResync(t *testing.T) {
 	f.awaitSoon(stream, "Ready=False/DataLossSuspected")
 }
 
+func TestEditOfAConsumerIsNoticedWithoutAResync(t *testing.T) {
+	tier.Exhaustive(t)
+	for _, size := range []int{1, 3} {
+		t.Run(fmt.Sprint(size, " servers"), func(t *testing.T) {
+			f := startWithoutResync(t, size)
+			f.foreignStream("s")
+			consumer := f.createSynced("Consumer", "c", "stream: s, filterSubject: s, maxDeliver: 5")
+
+			edited := f.consumer("s", "c").Config
+			edited.MaxDeliver = 1
+			f.ok(f.js.UpdateConsumer(t.Context(), "s", edited))
+
+			f.awaitSoon(consumer, "Synced=False/DriftCorrected")
+			f.Expect(f.consumer("s", "c").Config.MaxDeliver).To(gomega.Equal(5))
+		})
+	}
+}
+
 func TestAdvisoriesOutlastAReconnection(t *testing.T) {
 	tier.Exhaustive(t)
 	f := newFixture(t, 1)
@@ -110,16 +128,30 @@ func TestFloodOfAdvisoriesWritesNothingAndKeepsTheConnection(t *testing.T) {
 	f.Expect(f.conditions(consumer)).To(gomega.ContainSubstring(synced))
 }
 
-func TestLoginWithoutAdvisoriesFallsBackToTheResync(t *testing.T) {
-	f := newFixture(t, 1)
-	restricted := map[string]any{"subscribe": []string{"_INBOX.*.*", "_INBOX.*.*.*"}}
+// startSubscribingTo starts a server, and a controller that may subscribe only to the subjects.
+func startSubscribingTo(t *testing.T, subjects ...string) (f *fixture, connection object) {
+	t.Helper()
+	f = newFixture(t, 1)
+	restricted := map[string]any{"subscribe": subjects}
 	users := []any{map[string]any{"user": "own", "password": "own", "permissions": restricted}}
 	f.serve(1, map[string]any{
 		"accounts":     map[string]any{"OWN": map[string]any{"jetstream": "enabled", "users": users}},
 		"no_auth_user": "own",
 	})
-	connection := f.connect()
+	connection = f.connect()
 	f.run(f.user, f.intercept)
+	return f, connection
+}
+
+func TestDeniedInboxIsReportedAlthoughAdvisoriesAreDeniedToo(t *testing.T) {
+	tier.Exhaustive(t)
+	f, _ := startSubscribingTo(t, "_INBOX.*.*") // the inbox of the test's client
+
+	f.await(f.create("Stream", "s", ""), "Ready=False", "_INBOX.jetstream-controller")
+}
+
+func TestLoginWithoutAdvisoriesFallsBackToTheResync(t *testing.T) {
+	f, connection := startSubscribingTo(t, "_INBOX.*.*", "_INBOX.*.*.*")
 	stream := f.createSynced("Stream", "s", "description: ours")
 
 	f.ok(f.js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "s", Metadata: f.stream("s").Config.Metadata}))

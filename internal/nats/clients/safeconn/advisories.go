@@ -2,8 +2,10 @@ package safeconn
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -11,15 +13,26 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
+// AuditPattern selects the advisory that NATS publishes for each request to the JetStream API. Its topic is the end of
+// the request's subject, such as API.CONSUMER.INFO.orders.billing. The connection's own requests are left out.
+const AuditPattern = "API"
+
 const (
 	advisoryPrefix = "$JS.EVENT.ADVISORY."
 	// A subscription ends after advisoryBatch messages, and is renewed at most once per advisoryPeriod. The server counts
 	// them, so an account whose clients delete thousands of consumers per second does not flood the connection.
 	advisoryBatch  = 2000
 	advisoryPeriod = 10 * time.Second
+	// batchCredit allows for large advisories, because the audit of a request repeats its reply.
+	batchCredit = 4 * advisoryBatch
 	// maxAdvisoryCredit is enough for eight subscriptions.
-	maxAdvisoryCredit = 8 * advisoryBatch
+	maxAdvisoryCredit = 8 * batchCredit
+	// auditHead is enough for the fields of an audit that precede auditBodies.
+	auditHead = 2 << 10
 )
+
+// auditBodies finds the request and the reply in an audit. They follow its client and its subject.
+var auditBodies = regexp.MustCompile(`,"(?:request|response)":`)
 
 // WatchAdvisories calls notify with the topic of each JetStream advisory that matches pattern, until the connection
 // closes. A topic is the end of a subject, such as STREAM.DELETED.orders.
@@ -28,7 +41,9 @@ const (
 func WatchAdvisories(connection *nats.Conn, pattern string, notify func(topic string)) error {
 	renewal := time.Now().Add(advisoryPeriod)
 	subscription, err := connection.Subscribe(advisoryPrefix+pattern, func(message *nats.Msg) {
-		notify(strings.TrimPrefix(message.Subject, advisoryPrefix))
+		if topic := topicOf(message, connection.Opts.Name); topic != "" {
+			notify(topic)
+		}
 	})
 	if err != nil {
 		return err
@@ -42,14 +57,33 @@ func WatchAdvisories(connection *nats.Conn, pattern string, notify func(topic st
 	return subscription.AutoUnsubscribe(advisoryBatch)
 }
 
+// topicOf returns "" for an audit that is unreadable, or about a request of the client named self.
+func topicOf(message *nats.Msg, self string) string {
+	if topic := strings.TrimPrefix(message.Subject, advisoryPrefix); topic != AuditPattern {
+		return topic
+	}
+
+	var audit struct {
+		Client struct {
+			Name string `json:"name"`
+		} `json:"client"`
+		Subject string `json:"subject"`
+	}
+	head := auditBodies.Split(string(message.Data), 2)[0]
+	if err := json.Unmarshal([]byte(head+"}"), &audit); err != nil || audit.Client.Name == self {
+		return ""
+	}
+	return strings.TrimPrefix(audit.Subject, "$JS.")
+}
+
 // grantAdvisories lets the server send a batch for each subscription in data. The caller must hold c.mu.
 func (c *conn) grantAdvisories(data []byte) {
 	subscriptions := bytes.Count(data, []byte("SUB "+advisoryPrefix))
-	c.advisoryCredit = min(c.advisoryCredit+subscriptions*advisoryBatch, maxAdvisoryCredit)
+	c.advisoryCredit = min(c.advisoryCredit+subscriptions*batchCredit, maxAdvisoryCredit)
 }
 
-// readAdvisory reports whether line announces an advisory that the client has subscribed to. If so, it discards the
-// payload, which no subscriber needs, and stores an empty message in c.checked.
+// readAdvisory reports whether line announces an advisory that the client has subscribed to. If so, it stores the
+// message in c.checked, with only the part of the payload that topicOf needs.
 func (c *conn) readAdvisory(line []byte, announcedSize string) (isAdvisory bool, err error) {
 	fields := bytes.Split(line, []byte(" ")) // the verb, the subject, the subscription and more
 	size, _ := strconv.Atoi(announcedSize)
@@ -60,10 +94,19 @@ func (c *conn) readAdvisory(line []byte, announcedSize string) (isAdvisory bool,
 		return false, nil
 	}
 
+	var head []byte
+	if string(fields[1]) == advisoryPrefix+AuditPattern {
+		head, err = c.from.Peek(min(size, auditHead))
+		if err != nil {
+			return true, err
+		}
+	}
+
+	message := fmt.Appendf(nil, "MSG %s %s %d\r\n%s\r\n", fields[1], fields[2], len(head), head)
 	if _, err := io.CopyN(io.Discard, c.from, int64(size+len("\r\n"))); err != nil {
 		return true, err
 	}
-	c.checked = append(c.checked, fmt.Appendf(nil, "MSG %s %s 0\r\n\r\n", fields[1], fields[2]))
+	c.checked = append(c.checked, message)
 	return true, nil
 }
 

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -12,17 +13,22 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/safeconn"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 )
 
-// The advisories that the controller subscribes to. The names of a stream, and of a consumer, follow. NATS has no
-// advisory for the update of a consumer.
+// The advisories that the controller subscribes to. The names of a stream, and of a consumer, follow.
 const (
 	streamDeleted   = "STREAM.DELETED."
 	streamUpdated   = "STREAM.UPDATED."
 	restoreStarted  = "STREAM.RESTORE_CREATE."
 	consumerDeleted = "CONSUMER.DELETED."
 	consumerPaused  = "CONSUMER.PAUSE."
+	consumerWritten = "API.CONSUMER.CREATE."
 )
+
+// consumerRequest matches the audit of a request that creates or updates a consumer, and captures the two names. NATS
+// has no other advisory for such an update.
+var consumerRequest = regexp.MustCompile(`^API\.CONSUMER\.(?:DURABLE\.)?CREATE\.([^.]+\.[^.]+)`)
 
 // advisoryDelay joins the advisories of one change, and lets a client that replaces an object finish.
 const advisoryDelay = time.Second
@@ -168,6 +174,10 @@ func (f *feed) use(conn *nats.Conn) {
 
 // dispatch handles an advisory.
 func (a *advisories) dispatch(connection client.ObjectKey, topic string) {
+	if names := consumerRequest.FindStringSubmatch(topic); names != nil {
+		topic = consumerWritten + names[1]
+	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	f := a.feeds[connection]
@@ -213,8 +223,8 @@ func (s *session) watch(ctx context.Context) time.Time {
 	patterns := []string{streamDeleted + "*", streamUpdated + "*", restoreStarted + "*"}
 	if s.IsConsumer() {
 		path := s.api.Stream + "." + name
-		topics = []string{streamDeleted + s.api.Stream, consumerDeleted + path, consumerPaused + path}
-		patterns = append(patterns, consumerDeleted+"*.*", consumerPaused+"*.*")
+		topics = []string{streamDeleted + s.api.Stream, consumerDeleted + path, consumerPaused + path, consumerWritten + path}
+		patterns = append(patterns, consumerDeleted+"*.*", consumerPaused+"*.*", safeconn.AuditPattern)
 	}
 
 	all := s.advisories
@@ -227,6 +237,10 @@ func (s *session) watch(ctx context.Context) time.Time {
 
 	// The first request subscribes to all replies. It must come first, because an account can limit subscriptions.
 	s.accounts.get(ctx, s.conn, s.api.Transport, s.accountMaxAge())
+	if jsapi.IsInboxDenied(s.conn.LastError()) { // another refusal would replace the error that explains the timeouts
+		return noticed
+	}
+
 	for _, pattern := range missing {
 		// This fails only on a closed connection. A server's refusal arrives later, and leaves the resync.
 		_ = safeconn.WatchAdvisories(s.conn, pattern, func(topic string) { all.dispatch(connection, topic) })

@@ -87,8 +87,12 @@ func (t Transport) Guarded(allow func(context.Context) error) Transport {
 
 // isDenied reports whether err is a permission violation for subject or for the reply inbox.
 func isDenied(err error, subject string) bool {
-	return errors.Is(err, nats.ErrPermissionViolation) &&
-		(strings.Contains(err.Error(), subject) || strings.Contains(err.Error(), "_INBOX."))
+	return IsInboxDenied(err) || (errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), subject))
+}
+
+// IsInboxDenied reports whether a connection's last error means that it may not receive replies.
+func IsInboxDenied(err error) bool {
+	return errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), "_INBOX.")
 }
 
 // Info describes a stream or consumer.
