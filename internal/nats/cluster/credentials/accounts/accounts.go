@@ -5,9 +5,9 @@
 // paused or the rest of the spec is blocked. Its own revision is random, because servers publish it on their monitoring
 // port and a hash would allow guessing the passwords.
 //
-// An account that has streams keeps JetStream, even if the spec no longer lists it. The rest of such an edit applies. A
-// stream that is created between that check and the reload keeps its files, and is served again once the account is
-// restored.
+// An account that has streams keeps JetStream, even if the spec no longer lists it. The rest of such an edit applies,
+// unless it only gives the account another name. A stream that is created between that check and the reload keeps its
+// files, and is served again once the account is restored.
 //
 // While an edit is blocked, the file keeps its accounts, but follows the Secrets, and loses all access that the edit
 // removes. A server that awaits a restart gets a variant of the file that it can reload.
@@ -213,6 +213,11 @@ func update(
 
 	if inUse {
 		result.Retained, result.Retention = retain(snap, live.Data[keyJetStream])
+	}
+	if renamesAny(live.Data[keyApplied], f.spec.StaticAuth, result.Retained) {
+		// Its clients would go on in an empty account, and create their streams a second time.
+		stranded := CheckStranded(snap, render.JetStreamAccounts(f.spec))
+		return Revoke(ctx, env, snap), step.Block(step.First(stranded, result.Retention))
 	}
 	f.spec.StaticAuth = withRetained(f.spec.StaticAuth, result.Retained)
 

@@ -25,7 +25,7 @@ type restriction struct {
 
 // apply returns applied with only the access that the blocked spec also grants, and with that spec's logins.
 func (r restriction) apply(applied *v1beta1.StaticAuth) *v1beta1.StaticAuth {
-	wanted := r.spec.StaticAuth
+	wanted := renamesOf(applied, r.spec.StaticAuth).undo(r.spec.StaticAuth)
 	accounts := indexAccounts(wanted)
 	out := applied.DeepCopy()
 	if out.TokenSecretRef.Name != "" {

@@ -32,12 +32,31 @@ func TestRestriction(t *testing.T) {
 	export := func(subject string) string { return `{type: Stream, subject: "` + subject + `"}` }
 	from := func(subject string) string { return `{account: A, type: Stream, subject: "` + subject + `"}` }
 	everything := shared(export("x.>"), from("x.>"))
+	trading := func(name string) string {
+		return `accounts: [{name: ` + name + `, users: [` + byPassword + `], exports: [` + export("x") + `],
+  imports: [{account: B, type: Stream, subject: z}]},
+  {name: B, exports: [{type: Stream, subject: z, importers: [` + name + `]}],
+  imports: [{account: ` + name + `, type: Stream, subject: x}]}]`
+	}
 
 	for name, c := range map[string]struct{ applied, blocked, want string }{
 		"unchanged":    {applied: everything, blocked: everything, want: everything},
 		"user added":   {applied: inA(""), blocked: inA(byPassword), want: inA("")},
 		"user removed": {applied: inA(byPassword + "," + byCertificate), blocked: inA(byPassword), want: inA(byPassword)},
-		"user moved":   {applied: global(byPassword), blocked: inA(byPassword), want: ""},
+		"user moved": {
+			applied: global(byPassword + "," + byCertificate),
+			blocked: global(byCertificate) + ", " + inA(byPassword),
+			want:    global(byCertificate),
+		},
+		"user moved to an existing account": {
+			applied: global(byPassword) + ", " + inA(""), blocked: inA(byPassword), want: inA(""),
+		},
+		"one user of a removed account moved": {
+			applied: global(byPassword + "," + byCertificate), blocked: inA(byPassword), want: "",
+		},
+		"user leaves the system account": {applied: onlySystem, blocked: inA(byPassword), want: `accounts: [{name: $SYS}]`},
+		"first account":                  {applied: global(byPassword), blocked: inA(byPassword), want: global(byPassword)},
+		"account renamed":                {applied: trading("A"), blocked: trading("typo"), want: trading("A")},
 		"account removed": {
 			applied: `accounts: [{name: A, jetstream: {}, users: [` + byPassword + `]}]`,
 			blocked: `accounts: [{name: B}]`,

@@ -202,6 +202,32 @@ func TestRun(t *testing.T) {
 	}
 }
 
+func TestRenamedAccountKeepsItsClientsWithItsStreams(t *testing.T) {
+	const fields = `, jetstream: {}, users: [{name: u, passwordSecretRef: {name: s, key: u}}]}`
+	for name, c := range map[string]struct {
+		change func(*observe.Snapshot)
+		want   string
+	}{
+		"streams":   {change: func(*observe.Snapshot) {}, want: "unreachable: A/S"},
+		"no report": {change: func(s *observe.Snapshot) { s.Settled.Servers = nil }, want: "does not respond"},
+		"no streams": {
+			change: func(s *observe.Snapshot) { s.Settled.Servers["q-0"] = settled.ServerFacts{AccountsRevision: "r"} },
+			want:   "",
+		},
+	} {
+		env, snap := running(t, `{name: A`+fields, "old")
+		snap.Cluster.Spec = specOf(t, `accounts: [{name: typo`+fields+`]`)
+		c.change(&snap)
+
+		result, out := Run(t.Context(), env, snap)
+
+		expect(t, name, step.First(out.Waits...).Cause, c.want)
+		if got, want := result.Revision != "r", c.want == ""; got != want {
+			t.Errorf("%s: the file changes = %t, want %t", name, got, want)
+		}
+	}
+}
+
 func TestAccountsOnRetainedPVCs(t *testing.T) {
 	for name, c := range map[string]struct{ auth, history, want string }{
 		"kept": {auth: `accounts: [{name: A, jetstream: {}}]`, history: `{"accounts": ["A"]}`, want: ""},

@@ -1,0 +1,89 @@
+package accounts
+
+import (
+	"encoding/json"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+)
+
+// renames maps the new name of each renamed account to its old one. A rename removes no access, so it waits as a whole.
+type renames map[v1beta1.AccountName]v1beta1.AccountName
+
+// renamesOf finds the new accounts that have exactly the users of an account that the edit removes. The global account
+// counts as removed if it loses all users. The system account cannot be renamed.
+func renamesOf(applied, wanted *v1beta1.StaticAuth) renames {
+	system := v1beta1.AccountName(render.StaticSystemAccount(v1beta1.NatsClusterSpec{StaticAuth: applied}))
+	before := indexAccounts(applied)
+	after := indexAccounts(wanted)
+
+	found := renames{}
+	for _, old := range withGlobal(applied) {
+		_, stays := after[old.Name]
+		if old.Name == render.GlobalAccount {
+			stays = len(wanted.Users) > 0
+		}
+		if stays || old.Name == system || len(old.Users) == 0 {
+			continue
+		}
+
+		for _, next := range wanted.Accounts {
+			_, existed := before[next.Name]
+			if !existed && next.Name != system && userNames(next).Equal(userNames(old)) {
+				found[next.Name] = old.Name
+			}
+		}
+	}
+	return found
+}
+
+func userNames(account v1beta1.StaticAccount) sets.Set[string] {
+	return sets.New(lists.Map(account.Users, func(user v1beta1.StaticUser) string { return user.Name })...)
+}
+
+// undo returns a copy of wanted in which the renamed accounts have their old names.
+func (r renames) undo(wanted *v1beta1.StaticAuth) *v1beta1.StaticAuth {
+	restore := func(name *v1beta1.AccountName) {
+		if old, isRenamed := r[*name]; isRenamed {
+			*name = old
+		}
+	}
+
+	out := wanted.DeepCopy()
+	for i := range out.Accounts {
+		account := &out.Accounts[i]
+		restore(&account.Name)
+		for j := range account.Imports {
+			restore(&account.Imports[j].Account)
+		}
+		for _, export := range account.Exports {
+			for j := range export.Importers {
+				restore(&export.Importers[j])
+			}
+		}
+		if account.Name == render.GlobalAccount {
+			out.Users = append(out.Users, account.Users...)
+		}
+	}
+
+	out.Accounts = slices.DeleteFunc(out.Accounts, func(a v1beta1.StaticAccount) bool {
+		return a.Name == render.GlobalAccount
+	})
+	return out
+}
+
+// renamesAny reports whether wanted renames one of the accounts. record is the value of keyApplied.
+func renamesAny(record []byte, wanted *v1beta1.StaticAuth, accounts limits) bool {
+	var applied v1beta1.StaticAuth
+	_ = json.Unmarshal(record, &applied) // empty if the Secret is new
+	for _, old := range renamesOf(&applied, wanted) {
+		if _, found := accounts[string(old)]; found {
+			return true
+		}
+	}
+	return false
+}
