@@ -24,9 +24,11 @@ type plan struct {
 	lost    loss.Loss
 }
 
-// decide finds the marked servers that may still be connected, and chooses at most one of them for a restart.
+// decide finds the marked servers that may still be connected, and chooses at most one of them for a restart. Only a
+// lost grant justifies that. A remote that the cluster's owner has removed waits for a reload or the rollout.
 func decide(
 	cluster *v1beta1.NatsCluster, servers, marked observe.Servers, verdict settled.Verdict, now time.Time,
+	lostGrant func(observe.Server) bool,
 ) plan {
 	var p plan
 	for _, server := range marked {
@@ -38,7 +40,7 @@ func decide(
 
 		p.open = append(p.open, server)
 		mayReload := reload.HasSystemUser(cluster, server) && now.Sub(since) <= reload.Window
-		if mayReload || server.Stopped() {
+		if mayReload || server.Stopped() || !lostGrant(server) {
 			continue
 		}
 

@@ -23,6 +23,7 @@ type state struct {
 	first, other observe.Server
 	process      settled.ServerFacts
 	silent       bool
+	granted      bool
 	verdict      settled.Verdict
 	now          time.Time
 }
@@ -74,7 +75,11 @@ func TestDecide(t *testing.T) {
 		},
 		"reload pending": {changes: changes{systemUser}, want: "open"},
 		"reload failed":  {changes: changes{systemUser, later}, want: "open restart"},
-		"reloaded":       {changes: changes{func(s *state) { s.process.ConfigRevision = "new" }}, want: "closed"},
+		"ordinary edit": {
+			changes: changes{systemUser, later, later, func(s *state) { s.granted = true }},
+			want:    "open",
+		},
+		"reloaded": {changes: changes{func(s *state) { s.process.ConfigRevision = "new" }}, want: "closed"},
 		"new Pod": {
 			changes: changes{func(s *state) { s.first.Pod.CreationTimestamp.Time = s.now }},
 			want:    "closed",
@@ -107,7 +112,8 @@ func TestDecide(t *testing.T) {
 		if !s.silent {
 			s.verdict.Servers = map[string]settled.ServerFacts{"a": s.process}
 		}
-		p := decide(&s.cluster, observe.Servers{s.first, s.other}, observe.Servers{s.first}, s.verdict, s.now)
+		lostGrant := func(observe.Server) bool { return !s.granted }
+		p := decide(&s.cluster, observe.Servers{s.first, s.other}, observe.Servers{s.first}, s.verdict, s.now, lostGrant)
 		got := fmt.Sprint(strings.Repeat("closed", len(p.closed)), strings.Repeat("open ", len(p.open)), p.lost.Objects())
 		if p.restart != nil {
 			got += "restart"

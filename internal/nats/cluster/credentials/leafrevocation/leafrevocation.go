@@ -3,8 +3,9 @@
 //
 // It runs before every other step, and starts from the servers' ConfigMaps instead of the spec. A blocked or invalid
 // spec, a paused rollout and a closed gate therefore do not delay it. It deletes the copied credentials, removes the
-// remote from each ConfigMap, and reloads each server. A server that cannot be reloaded is restarted with its present
-// Pod template, unless that would lose data. Such a connection is reported in the operator's namespace.
+// remote from each ConfigMap, and reloads each server. After the loss of a grant, a server that cannot be reloaded is
+// restarted with its present Pod template, unless that would lose data. Such a connection is reported in the operator's
+// namespace.
 //
 // # Safety
 //
@@ -244,7 +245,8 @@ func parseMark(config *corev1.ConfigMap) (since time.Time, remotes []string) {
 // closeConnections reloads or restarts the marked servers, and returns Result.Open.
 func (s Step) closeConnections(ctx context.Context, servers, marked observe.Servers, now time.Time) (wait.Wait, error) {
 	verdict, reloader := s.Observe(ctx, servers)
-	plan := decide(s.Cluster, servers, marked, verdict, now)
+	lostGrant := func(server observe.Server) bool { return s.lostGrant(ctx, server) }
+	plan := decide(s.Cluster, servers, marked, verdict, now, lostGrant)
 	var errs []error
 	for _, server := range plan.closed {
 		err := apply.Edit(ctx, s.Applier.Client, server.ConfigMap, func(config *corev1.ConfigMap) {
@@ -278,7 +280,7 @@ func (s Step) closeConnections(ctx context.Context, servers, marked observe.Serv
 
 		restart := wait.Do("To close it anyway, delete the Pod", wait.Kubectl("delete", plan.blocked.Pod)...)
 		w = gateRestart.Closed("A withdrawn remote is still connected: " + why).With(restart.Discarding(plan.lost...))
-	case len(open) > 0 && !s.lostGrant(ctx, plan.open): // an ordinary edit raises no alarm
+	case len(open) > 0 && !slices.ContainsFunc(plan.open, lostGrant): // an ordinary edit raises no alarm
 		var reloads reload.Plan
 		for _, name := range open {
 			reloads.Changes = append(reloads.Changes, reload.Change{Server: name, Need: reload.Confirm})
@@ -291,14 +293,12 @@ func (s Step) closeConnections(ctx context.Context, servers, marked observe.Serv
 	return w, errors.Join(errs...)
 }
 
-// lostGrant reports whether one of the remotes in the servers' marks has no grant.
-func (s Step) lostGrant(ctx context.Context, servers observe.Servers) bool {
-	return slices.ContainsFunc(servers, func(server observe.Server) bool {
-		_, remotes := parseMark(server.ConfigMap)
-		return slices.ContainsFunc(remotes, func(remote string) bool {
-			namespace, name, _ := strings.Cut(remote, "/")
-			return s.refusal(ctx, client.ObjectKey{Namespace: namespace, Name: name}) != ""
-		})
+// lostGrant reports whether one of the remotes in the server's mark has no grant.
+func (s Step) lostGrant(ctx context.Context, server observe.Server) bool {
+	_, remotes := parseMark(server.ConfigMap)
+	return slices.ContainsFunc(remotes, func(remote string) bool {
+		namespace, name, _ := strings.Cut(remote, "/")
+		return s.refusal(ctx, client.ObjectKey{Namespace: namespace, Name: name}) != ""
 	})
 }
 
