@@ -289,6 +289,32 @@ func TestBlockedEditStillClosesTheNetwork(t *testing.T) {
 	l.Expect(peers()).To(gomega.ContainElements(kept, added))
 }
 
+func TestRefusedServiceStillLosesItsSourceRange(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	l := start(t)
+	cluster := plain("demo", 1)
+	cluster.Spec.StaticAuth = l.staticAuth(`users: [` + appUser + `]`)
+	cluster.Spec.Service = &v1beta1.ServiceTemplate{
+		Type: corev1.ServiceTypeLoadBalancer, LoadBalancerSourceRanges: []string{"10.1.0.0/16", "10.2.0.0/16"},
+	}
+	l.Add(loginSecret(), cluster)
+	l.untilSteady("demo")
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
+		s.Service.Annotations = map[string]string{"not a name": "x"}
+		s.Service.LoadBalancerSourceRanges = []string{"10.1.0.0/16"}
+	})
+
+	l.Eventually(func() []string { return env.Get(l, "demo", &corev1.Service{}).Spec.LoadBalancerSourceRanges }).
+		Should(gomega.ConsistOf("10.1.0.0/16"))
+	l.untilProgress("not a name")
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Service.Annotations = nil })
+	l.untilSteady("demo")
+}
+
 func TestRemovedClientCAEndsWithoutTheRestOfTheEdit(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()

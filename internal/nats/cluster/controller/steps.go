@@ -365,7 +365,7 @@ func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
 
 	r.nameConflict = applied.Conflict
 	r.volumesInUse = applied.VolumesInUse
-	r.syncedNetwork = applied.Inventory != nil
+	r.syncedNetwork = applied.Inventory != nil && !step.First(out.Waits...).Blocks() // an object may have been refused
 	r.noteFailure(outcome.Continue().With(applied.VolumesInUse...).With(applied.Conflict))
 	r.report.Rendered = r.rendered
 	r.report.Workload = plan

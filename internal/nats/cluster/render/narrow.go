@@ -1,6 +1,7 @@
 package render
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -165,11 +166,14 @@ var serviceTypes = []corev1.ServiceType{
 	corev1.ServiceTypeClusterIP, corev1.ServiceTypeNodePort, corev1.ServiceTypeLoadBalancer,
 }
 
+// optionalPorts names the ports that spec.servicePorts can add. Someone else may have added others to a Service.
+var optionalPorts = []string{nameMonitor, WebSocket, MQTT}
+
 // noSources is a source range that matches no client. An empty list would admit all.
 const noSources = "0.0.0.0/32"
 
 // NarrowedService returns the spec's form of a Service for clients or a listener, with only the reach, ports and source
-// ranges that the live one also has. It returns nil if the spec removes none of those.
+// ranges that the live one also has, and with its annotations. It returns nil if the spec removes none of those.
 func NarrowedService(cluster *v1beta1.NatsCluster, live *corev1.Service) *corev1.Service {
 	p := plan{cluster: cluster, listeners: Listeners(cluster)}
 	var service *corev1.Service
@@ -200,14 +204,17 @@ func NarrowedService(cluster *v1beta1.NatsCluster, live *corev1.Service) *corev1
 		spec.LoadBalancerSourceRanges, removesSources = narrowSources(live.Spec.LoadBalancerSourceRanges, wanted)
 	}
 
-	if !reachesLess && !removesSources && len(spec.Ports) == len(live.Spec.Ports) {
+	removesPort := slices.ContainsFunc(live.Spec.Ports, func(port corev1.ServicePort) bool {
+		stays := slices.ContainsFunc(spec.Ports, func(other corev1.ServicePort) bool { return other.Name == port.Name })
+		return !stays && slices.Contains(optionalPorts, port.Name)
+	})
+	if !reachesLess && !removesSources && !removesPort {
 		return nil
 	}
 
-	// Without its mark, the Service would count as open, and the logins behind it could be removed.
-	if mark := live.Annotations[v1beta1.AnnotationLoginsChecked]; mark != "" {
-		metav1.SetMetaDataAnnotation(&service.ObjectMeta, v1beta1.AnnotationLoginsChecked, mark)
-	}
+	// Other annotations could make a load balancer public or replace it, and would drop AnnotationLoginsChecked.
+	service.Annotations = maps.Clone(live.Annotations)
+	delete(service.Annotations, v1beta1.AnnotationSpecDigest)
 	return service
 }
 

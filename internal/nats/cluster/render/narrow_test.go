@@ -112,3 +112,29 @@ func TestNarrowedService(t *testing.T) {
 		}
 	}
 }
+
+func TestNarrowedServiceKeepsItsAnnotations(t *testing.T) {
+	applied := clusterWithNetwork(t, `service: {type: LoadBalancer, annotations: {scheme: internal}}`)
+	live := clientService(plan{cluster: applied})
+	live.Annotations[v1beta1.AnnotationLoginsChecked] = "true"
+	live.Annotations[v1beta1.AnnotationSpecDigest] = "old"
+	blocked := clusterWithNetwork(t,
+		`service: {type: LoadBalancer, annotations: {scheme: public}, loadBalancerSourceRanges: [192.0.2.0/24]}`)
+
+	got := NarrowedService(blocked, live).Annotations
+
+	want := map[string]string{"scheme": "internal", v1beta1.AnnotationLoginsChecked: "true"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got)\n%s", diff)
+	}
+}
+
+func TestForeignPortNarrowsNoService(t *testing.T) {
+	cluster := clusterWithNetwork(t, "")
+	live := clientService(plan{cluster: cluster})
+	live.Spec.Ports = append(live.Spec.Ports, servicePort("sidecar", 9000))
+
+	if got := NarrowedService(cluster, live); got != nil {
+		t.Errorf("got %v, want no change", got.Spec)
+	}
+}
