@@ -73,7 +73,9 @@ func (c garageCluster) replicas(context.Context) (string, error) {
 
 func (c garageCluster) gracePeriod(context.Context) (string, error) {
 	return c.podsWith("Evicting these Pods can lose objects that are being overwritten", func(pod *corev1.Pod) bool {
-		return ptr.Deref(pod.Spec.TerminationGracePeriodSeconds, 0) > render.GracePeriodSeconds
+		// No rollout restarts such a Pod, and the check of persistence reports it.
+		keepsPeriod := pod.Labels[v1beta2.LabelTier] != v1beta2.TierGateway && render.EphemeralVolume(pod.Spec) != ""
+		return !keepsPeriod && ptr.Deref(pod.Spec.TerminationGracePeriodSeconds, 0) > render.GracePeriodSeconds
 	})
 }
 

@@ -18,6 +18,12 @@ func TestGracePeriodNamesOnlyPodsWithALongOne(t *testing.T) {
 			ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{TerminationGracePeriodSeconds: &seconds},
 		}})
 	}
+	c.Members = append(c.Members, status.Member{Pod: &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "ephemeral"},
+		Spec: corev1.PodSpec{TerminationGracePeriodSeconds: new(int64(60)), Volumes: []corev1.Volume{
+			{Name: "metadata", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+		}},
+	}})
 
 	problem := must.Return(c.gracePeriod(t.Context()))(t)
 
@@ -26,5 +32,8 @@ func TestGracePeriodNamesOnlyPodsWithALongOne(t *testing.T) {
 	}
 	if strings.Contains(problem, "short") {
 		t.Errorf("problem = %q, want it not to name the Pod short", problem)
+	}
+	if strings.Contains(problem, "ephemeral") {
+		t.Errorf("problem = %q, want it not to name a Pod that no rollout restarts", problem)
 	}
 }
