@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -77,7 +78,8 @@ func narrow(service corev1.ServiceSpec, spec v1beta2.GarageClusterSpec) corev1.S
 	case isWider: // the API server clears the other fields that belong to the old type
 		service.Type = wantedType
 		service.LoadBalancerSourceRanges = nil
-	case service.Type == corev1.ServiceTypeLoadBalancer && len(wanted.LoadBalancerSourceRanges) > 0:
+	case service.Type == corev1.ServiceTypeLoadBalancer &&
+		withdrawsSources(service.LoadBalancerSourceRanges, wanted.LoadBalancerSourceRanges):
 		service.LoadBalancerSourceRanges = wanted.LoadBalancerSourceRanges
 	}
 
@@ -89,4 +91,25 @@ func narrow(service corev1.ServiceSpec, spec v1beta2.GarageClusterSpec) corev1.S
 		return isDisabled[port.TargetPort.StrVal]
 	})
 	return service
+}
+
+// withdrawsSources reports whether the wanted source ranges shut out a client that the live ones admit. An empty list
+// admits everyone. A list with an invalid range withdraws nothing, because its meaning is unknown.
+func withdrawsSources(live, wanted []string) bool {
+	var allowed []netip.Prefix
+	for _, text := range wanted {
+		prefix, err := netip.ParsePrefix(text)
+		if err != nil {
+			return false
+		}
+		allowed = append(allowed, prefix)
+	}
+
+	isWithdrawn := func(text string) bool {
+		has, _ := netip.ParsePrefix(text) // no range contains an invalid one
+		return !slices.ContainsFunc(allowed, func(prefix netip.Prefix) bool {
+			return prefix.Contains(has.Addr()) && prefix.Bits() <= has.Bits()
+		})
+	}
+	return len(allowed) > 0 && (len(live) == 0 || slices.ContainsFunc(live, isWithdrawn))
 }

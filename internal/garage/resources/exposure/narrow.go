@@ -16,8 +16,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
+// NotNarrowed returns the sentence that a condition's message gains when Narrow fails.
+func NotNarrowed(err error) string {
+	return " The route may also serve hostnames that the spec no longer has: " + err.Error()
+}
+
 // Narrow is for a route that Apply could not update. It removes the hostnames and Gateways that the wanted route lacks,
 // and leaves the rest online. It deletes the route if nothing is left, or if the API server refuses that change too.
+// Any other error may pass, so the route stays for the next attempt.
 func (w Writer) Narrow(ctx context.Context, wanted Route) error {
 	kind := KindOf(wanted.Route)
 	live, err := w.reclaim(ctx, kind)
@@ -44,8 +50,12 @@ func (w Writer) Narrow(ctx context.Context, wanted Route) error {
 		// Without its digest, the route is applied again even if the user reverts the edit.
 		unstructured.RemoveNestedField(next.Object, "metadata", "annotations", w.Applier.DigestAnnotation)
 	}
-	if _, err := apply.Patch(ctx, w.Applier.Client, live, setSpec, client.FieldOwner(w.Applier.Owner)); err != nil {
+	_, err = apply.Patch(ctx, w.Applier.Client, live, setSpec, client.FieldOwner(w.Applier.Owner))
+	if apply.IsRefusal(err) {
 		return w.Remove(ctx, kind)
+	}
+	if err != nil {
+		return fmt.Errorf("updating %s %s: %w", kind, w.Name, err)
 	}
 	w.Events.Action(w.Owner, nil, "RouteNarrowed", "Patch",
 		"Removed from "+kind+" "+w.Name+" what the spec no longer has, although the rest of the edit is refused")
@@ -79,16 +89,40 @@ func narrowIngress(spec fields, wanted Route) (servesAny bool) {
 }
 
 func narrowHTTPRoute(spec fields, wanted Route, namespace string) (servesAny bool) {
+	items, _ := spec["parentRefs"].([]any)
+	var parents []any
+	for _, item := range items {
+		parents = append(parents, narrowParent(item, wanted.Gateway.ParentRefs, namespace)...)
+	}
+	spec["parentRefs"] = parents
+
 	hasHosts := keepItems(spec, "hostnames", wanted.hasHost)
-	hasParents := keepItems(spec, "parentRefs", func(item any) bool {
-		var live v1beta2.ParentReference
-		object, _ := item.(fields)
-		_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object, &live) // a malformed one matches nothing
-		return slices.ContainsFunc(wanted.Gateway.ParentRefs, func(ref v1beta2.ParentReference) bool {
-			return identifyParent(ref, namespace) == identifyParent(live, namespace)
-		})
-	})
-	return hasHosts && hasParents
+	return hasHosts && len(parents) > 0
+}
+
+// narrowParent returns the references to those listeners of a live parent that are still wanted.
+func narrowParent(item any, wanted []v1beta2.ParentReference, namespace string) (kept []any) {
+	var live v1beta2.ParentReference
+	object, _ := item.(fields)
+	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object, &live) // a malformed one matches nothing
+
+	for _, ref := range wanted {
+		if includes(ref, live, namespace) {
+			return []any{item}
+		}
+		if includes(live, ref, namespace) {
+			narrower, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(&ref) // this type always converts
+			kept = append(kept, narrower)
+		}
+	}
+	return kept
+}
+
+// includes reports whether outer selects every listener that inner selects.
+func includes(outer, inner v1beta2.ParentReference, namespace string) bool {
+	outer.SectionName = cmp.Or(outer.SectionName, inner.SectionName)
+	outer.Port = cmp.Or(outer.Port, inner.Port)
+	return identifyParent(outer, namespace) == identifyParent(inner, namespace)
 }
 
 // identifyParent returns the Gateway and listener of a reference in an HTTPRoute of the given namespace.

@@ -51,7 +51,7 @@ func SyncS3(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) [
 
 	if result.Reason == v1beta2.ReasonExposureFailed && wanted != noRoute {
 		if err := writer.Narrow(ctx, Route{Route: spec.Route, Hostnames: spec.Hostnames}); err != nil {
-			result.Message += " The route may also serve hostnames that the spec no longer has: " + err.Error()
+			result.Message += NotNarrowed(err)
 		}
 	}
 	if result.Reason == v1beta2.ReasonExposed {

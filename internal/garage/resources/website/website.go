@@ -151,7 +151,7 @@ func (s *site) write(ctx context.Context, route exposure.Route) (reason, message
 	// The route keeps what is still wanted and permitted. A tenant could otherwise keep a withdrawn hostname by making its
 	// spec invalid.
 	if err := s.writer.Narrow(ctx, route); err != nil {
-		return reason, message, err
+		return reason, message + exposure.NotNarrowed(err), nil
 	}
 	status.WebsiteExposure = next
 	return reason, message, nil

@@ -7,9 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	toolsevents "k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -31,7 +33,8 @@ var errRejected = errors.New("the admission webhook does not answer")
 // rejecting is an API server that has no grants and no other buckets, and rejects every apply.
 type rejecting struct {
 	client.Client
-	rejectsPatches bool
+	// patchErr is the answer to any other patch.
+	patchErr error
 }
 
 func (rejecting) List(context.Context, client.ObjectList, ...client.ListOption) error { return nil }
@@ -41,14 +44,17 @@ func (rejecting) Apply(context.Context, runtime.ApplyConfiguration, ...client.Ap
 }
 
 func (r rejecting) Patch(ctx context.Context, object client.Object, patch client.Patch, _ ...client.PatchOption) error {
-	if r.rejectsPatches || patch.Type() == types.ApplyPatchType {
+	if patch.Type() == types.ApplyPatchType {
 		return errRejected
+	}
+	if r.patchErr != nil {
+		return r.patchErr
 	}
 	return r.Client.Patch(ctx, object, patch)
 }
 
 // routedSite returns the site of a bucket in namespace shop, and its route, which serves the hosts a and b.
-func routedSite(t *testing.T, kind string, rejectsPatches bool) (*site, *unstructured.Unstructured) {
+func routedSite(t *testing.T, kind string, patchErr error) (*site, *unstructured.Unstructured) {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	if err := v1beta1.AddToScheme(scheme); err != nil {
@@ -68,7 +74,7 @@ func routedSite(t *testing.T, kind string, rejectsPatches bool) (*site, *unstruc
 	}
 	route.SetNamespace("shop")
 	route.SetName("site-website")
-	api := rejecting{Client: fake.NewClientBuilder().WithScheme(scheme).Build(), rejectsPatches: rejectsPatches}
+	api := rejecting{Client: fake.NewClientBuilder().WithScheme(scheme).Build(), patchErr: patchErr}
 	applier := &apply.Applier{Client: api, Reader: api, Owner: "test", DigestAnnotation: "example.com/digest"}
 	gvk, _ := api.GroupVersionKindFor(bucket) // the scheme has it
 	applier.Identity(bucket).Take(route, *metav1.NewControllerRef(bucket, gvk))
@@ -91,29 +97,42 @@ func TestRefusedUpdateStillWithdrawsHostnamesAndGateways(t *testing.T) {
 		ingress   = exposure.KindIngress
 		deleted   = "null"
 	)
+	denied := apierrors.NewBadRequest("the admission webhook denies the request")
 	both := []v1beta2.ParentReference{{Name: "inner"}, {Name: "public"}}
 	for name, c := range map[string]struct {
-		kind, class    string
-		hosts          []string
-		parents        []v1beta2.ParentReference
-		rejectsPatches bool
-		want           string
+		kind, class string
+		hosts       []string
+		parents     []v1beta2.ParentReference
+		patchErr    error
+		want        string
 	}{
 		"nothing withdrawn": {
-			kind: httpRoute, hosts: []string{"a", "b", "c"}, parents: both, rejectsPatches: true,
+			kind: httpRoute, hosts: []string{"a", "b", "c"}, parents: both, patchErr: denied,
 			want: `{"hostnames":["a","b"],"parentRefs":[{"name":"inner"},{"name":"public"}],"rules":[{}]}`,
 		},
 		"hostname and Gateway": {
 			kind: httpRoute, hosts: []string{"a", "c"}, parents: both[:1],
 			want: `{"hostnames":["a"],"parentRefs":[{"name":"inner"}],"rules":[{}]}`,
 		},
+		"webhook is down": {
+			kind: ingress, hosts: []string{"a"}, patchErr: apierrors.NewInternalError(errRejected),
+			want: `{"rules":[{"host":"a"},{"host":"b"}]}`,
+		},
+		"concurrent write": {
+			kind: ingress, hosts: []string{"a"}, patchErr: apierrors.NewConflict(schema.GroupResource{}, "", errRejected),
+			want: `{"rules":[{"host":"a"},{"host":"b"}]}`,
+		},
+		"one listener of a Gateway": {
+			kind: httpRoute, hosts: []string{"a"}, parents: []v1beta2.ParentReference{{Name: "public", SectionName: "tls"}},
+			want: `{"hostnames":["a"],"parentRefs":[{"name":"public","sectionName":"tls"}],"rules":[{}]}`,
+		},
 		"all hostnames":        {kind: httpRoute, hosts: []string{"c"}, parents: both, want: deleted},
-		"no change is allowed": {kind: httpRoute, hosts: []string{"a"}, parents: both, rejectsPatches: true, want: deleted},
+		"no change is allowed": {kind: httpRoute, hosts: []string{"a"}, parents: both, patchErr: denied, want: deleted},
 		"host of an Ingress":   {kind: ingress, hosts: []string{"a"}, want: `{"rules":[{"host":"a"}]}`},
 		"another IngressClass": {kind: ingress, class: "inner", hosts: []string{"a", "b"}, want: deleted},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, live := routedSite(t, c.kind, c.rejectsPatches)
+			s, live := routedSite(t, c.kind, c.patchErr)
 			route := exposure.Route{Route: s.bucket.Spec.WebsiteExposure.Route, Hostnames: c.hosts}
 			s.bucket.Status.WebsiteExposure = &v1beta1.WebsiteExposureStatus{Type: c.kind, Hostnames: c.hosts}
 			route.Gateway.ParentRefs = c.parents
