@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
-	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -271,42 +270,4 @@ func (s *scheduler) trimHistory(ctx context.Context, backups []v1alpha1.Holdfast
 		}
 	}
 	return nil
-}
-
-// check reports what would block the next backup, without contacting a server.
-func (s *scheduler) check(ctx context.Context) error {
-	spec := s.object.Spec
-	status := &s.object.Status
-	accounts, natsErr := s.Accounts(ctx, spec.Sources.NATS)
-	clusters, garageErr := s.Clusters(ctx, spec.Sources.Garage)
-	if garageErr == nil {
-		s.reportLocality(ctx, clusters)
-	}
-	if err := cmp.Or(natsErr, garageErr); err != nil {
-		return err
-	}
-
-	status.Sources = nil
-	var unavailable error
-	add := func(kind string, name client.ObjectKey, err error) {
-		unavailable = cmp.Or(unavailable, err)
-		if name.Name == task.Any {
-			return
-		}
-		ref := v1alpha1.ObjectReference{Namespace: name.Namespace, Name: name.Name}
-		status.Sources = append(status.Sources, v1alpha1.SourceReference{Kind: kind, ObjectReference: ref})
-	}
-
-	for _, cluster := range clusters {
-		add("GarageCluster", cluster.Name, cluster.Err)
-	}
-	for _, account := range accounts[:min(len(accounts), v1alpha1.MaxItems-len(clusters))] {
-		add("NatsConnection", account.Name, account.Err)
-	}
-	if len(status.Sources) == 0 && !spec.Sources.Identities {
-		return cmp.Or(unavailable, nothingSelected(s.object))
-	}
-	_, destinationErr := s.Destination(ctx, spec.Destination, status.Path)
-	accountErr := s.CheckServiceAccount(ctx, spec.Job, spec.Destination)
-	return cmp.Or(unavailable, destinationErr, accountErr)
 }

@@ -3,6 +3,7 @@ package sources
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"net/url"
 	"path"
 	"strings"
@@ -68,6 +69,11 @@ func (a Access) Destination(ctx context.Context, spec v1alpha1.Destination, fold
 			Proxy:           spec.S3.Proxy,
 			PodIdentity:     spec.S3.CredentialsSecretRef.Name == "",
 		}
+	}
+	if to.S3 != nil && len(to.S3.CA) > 0 && !x509.NewCertPool().AppendCertsFromPEM(to.S3.CA) {
+		unusable := gateDestination.Closedf("The key ca.crt of Secret %s has no certificate in PEM format",
+			spec.S3.CASecretRef.Name)
+		return to, resource.Blocked(unusable.With(wait.Do("Correct the Secret")))
 	}
 	to.Password = read(spec.Encryption.SecretRef.Name, "password")
 	return to, failure

@@ -146,9 +146,7 @@ func (a Access) Account(ctx context.Context, ref v1alpha1.ObjectReference) (Acco
 		return account, err
 	}
 	if account.Name.Namespace != a.Owner.GetNamespace() && account.copiesLogin() {
-		return account, resource.Blocked(gateLogin.Closedf("A Job would expose the login of NatsConnection %s in this "+
-			"namespace", account.Name).With(wait.Do("Use a NatsConnection in this namespace, or one without a client " +
-			"certificate whose NatsUser has no permissions, preset or role")))
+		return account, a.refuseLogin(connection)
 	}
 	return account, nil
 }

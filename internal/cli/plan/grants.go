@@ -34,6 +34,7 @@ func (p Planner) checkGrants(ctx context.Context, object *Object, accepted clien
 	}
 
 	results := append(sources.CheckGrants(ctx, reader, accepted), err, authorizeMover(ctx, reader, object.Kind, accepted))
+	results = append(results, sources.CheckLogins(ctx, logins{p.commit}, accepted)...)
 	for _, target := range refs.Targets(accepted) {
 		results = append(results, refs.Authorize(ctx, reader, accepted, target))
 	}
@@ -51,12 +52,13 @@ func (p Planner) checkGrants(ctx context.Context, object *Object, accepted clien
 	}
 }
 
-// describeDenial returns the missing grant that err stands for, or "".
+// describeDenial returns the missing or insufficient grant that err stands for, or "".
 func describeDenial(err error) string {
 	if denied, isDenied := errors.AsType[*grants.DeniedError](err); isDenied {
 		return denied.Error()
 	}
-	if refs.IsDenied(err) || resource.ReasonOf(err) == backupv1alpha1.ReasonReferenceNotPermitted {
+	refusals := []string{backupv1alpha1.ReasonReferenceNotPermitted, backupv1alpha1.ReasonCredentialsNotShareable}
+	if refs.IsDenied(err) || slices.Contains(refusals, resource.ReasonOf(err)) {
 		return wait.Describe(resource.WaitOf(err))
 	}
 	return ""

@@ -1,0 +1,94 @@
+package sources
+
+import (
+	"context"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// staticLogin names the secret of a connection for which no temporary one can be issued, or returns "".
+func staticLogin(spec natsv1beta1.NatsConnectionSpec) string {
+	switch {
+	case spec.Password.SecretKeyRef.Name != "":
+		return "password"
+	case spec.Token.SecretKeyRef.Name != "":
+		return "token"
+	case spec.NKey.SecretKeyRef.Name != "":
+		return "NKey seed"
+	case spec.TLS.ClientCertificate.SecretRef.Name != "":
+		return "client certificate"
+	}
+	return ""
+}
+
+// refuseLogin returns the problem of a connection in another namespace whose own login a Job would need.
+func (a Access) refuseLogin(connection *natsv1beta1.NatsConnection) error {
+	kind := "schedule"
+	if a.Kind == v1alpha1.KindRestore {
+		kind = "restore"
+	}
+	remedies := []wait.Remedy{
+		wait.Do("Create the " + kind + " in namespace " + connection.Namespace + " instead"),
+		wait.Do("Otherwise, use a NatsConnection in namespace " + a.Owner.GetNamespace() + " with a login of its own"),
+	}
+
+	secret := staticLogin(connection.Spec)
+	if secret == "" {
+		secret = "credentials"
+		remedies = append(remedies,
+			wait.Do("Otherwise, use a NatsConnection whose NatsUser has no permissions, preset or role"))
+	}
+	return resource.Blocked(gateLogin.Closedf("A Job would need the %s of NatsConnection %s, which a grant does not "+
+		"allow to be copied to namespace %s", secret, client.ObjectKeyFromObject(connection), a.Owner.GetNamespace()).
+		With(remedies...))
+}
+
+// CheckLogins returns a result for each NatsConnection in another namespace that a schedule or an unfinished restore
+// may use. It reads no Secret, and is for previews.
+func CheckLogins(ctx context.Context, reader client.Reader, object client.Object) (results []error) {
+	a := Access{Session: &resource.Session{Env: resource.Env{Live: reader}}, Owner: object}
+	switch object := object.(type) {
+	case *v1alpha1.HoldfastBackupSchedule:
+		a.Kind = v1alpha1.KindBackup
+		for _, source := range object.Spec.Sources.NATS {
+			results = append(results, a.checkLogin(ctx, a.locate(source.ConnectionRef)))
+		}
+	case *v1alpha1.HoldfastRestore:
+		if object.Status.Phase.IsFinal() {
+			return nil
+		}
+		a.Kind = v1alpha1.KindRestore
+		for _, target := range object.Spec.NATS {
+			results = append(results, a.checkLogin(ctx, a.locate(target.ConnectionRef)))
+		}
+	}
+	return results
+}
+
+// checkLogin accepts a connection that does not exist yet, and one whose NatsUser is not Ready yet.
+func (a Access) checkLogin(ctx context.Context, name client.ObjectKey) error {
+	if name.Namespace == a.Owner.GetNamespace() {
+		return nil
+	}
+	connection := &natsv1beta1.NatsConnection{}
+	if err := a.Live.Get(ctx, name, connection); err != nil {
+		return client.IgnoreNotFound(err)
+	}
+	if staticLogin(connection.Spec) != "" {
+		return a.refuseLogin(connection)
+	}
+
+	managed, err := a.managedAccount(ctx, connection)
+	if err != nil {
+		return resource.IgnoreProblem(err)
+	}
+	if connection.Spec.Credentials.SecretKeyRef.Name != "" && managed.Name == "" {
+		return a.refuseLogin(connection)
+	}
+	return nil
+}
