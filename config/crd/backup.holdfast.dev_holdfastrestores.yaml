@@ -200,7 +200,8 @@ spec:
                 description: garage selects buckets, and the clusters to restore them
                   into.
                 items:
-                  description: GarageTarget restores buckets of one source, with their
+                  description: |-
+                    GarageTarget restores buckets of one source, with their settings. With objects or onlyMissing, it restores no
                     settings.
                   properties:
                     buckets:
@@ -251,6 +252,41 @@ spec:
                       required:
                       - name
                       type: object
+                    objects:
+                      description: |-
+                        objects restores only these objects of the selected buckets. Defaults to all. The restore fails without a change if
+                        a prefix, a key or a bucket matches no object in the backup.
+                      properties:
+                        keys:
+                          description: keys chooses the objects with exactly these
+                            keys.
+                          items:
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                          maxItems: 256
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        prefixes:
+                          description: prefixes chooses the objects whose keys start
+                            with one of these, such as `contracts/`.
+                          items:
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                          maxItems: 256
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      type: object
+                      x-kubernetes-validations:
+                      - message: at least one prefix or key is required
+                        rule: has(self.prefixes) && size(self.prefixes) > 0 || has(self.keys)
+                          && size(self.keys) > 0
+                    onlyMissing:
+                      description: |-
+                        onlyMissing restores only the objects whose keys the bucket does not have. It needs no acknowledgement, and clients
+                        can keep writing. It can still replace an upload of a missing key that is in progress at the same moment.
+                      type: boolean
                     rename:
                       description: rename restores selected buckets under other names.
                       items:
@@ -513,6 +549,59 @@ spec:
                     minimum: 1
                     type: integer
                 type: object
+              listObjects:
+                description: listObjects makes a dry run list the objects of one bucket
+                  in status.listing. It reads every run, unless run is set.
+                properties:
+                  after:
+                    description: after lists only the keys that sort after this one.
+                      Use status.listing.continueAfter of the previous listing.
+                    maxLength: 1024
+                    minLength: 1
+                    type: string
+                  bucket:
+                    description: bucket is the name of the bucket in the backup.
+                    maxLength: 255
+                    minLength: 1
+                    type: string
+                  objects:
+                    description: objects lists only these objects. Defaults to all.
+                    properties:
+                      keys:
+                        description: keys chooses the objects with exactly these keys.
+                        items:
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        maxItems: 256
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      prefixes:
+                        description: prefixes chooses the objects whose keys start
+                          with one of these, such as `contracts/`.
+                        items:
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        maxItems: 256
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    type: object
+                    x-kubernetes-validations:
+                    - message: at least one prefix or key is required
+                      rule: has(self.prefixes) && size(self.prefixes) > 0 || has(self.keys)
+                        && size(self.keys) > 0
+                  source:
+                    description: source is the name of the GarageCluster that was
+                      backed up.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                    type: string
+                required:
+                - bucket
+                - source
+                type: object
               nats:
                 description: nats selects streams, and the accounts to restore them
                   into.
@@ -640,6 +729,9 @@ spec:
                 has(self.dryRun) && self.dryRun
             - message: run and copies exclude each other
               rule: '!has(self.run) || !has(self.copies)'
+            - message: listObjects requires dryRun, and scheduleName or path
+              rule: '!has(self.listObjects) || has(self.dryRun) && self.dryRun &&
+                (has(self.scheduleName) || has(self.path))'
           status:
             default:
               observedGeneration: 0
@@ -1007,6 +1099,76 @@ spec:
                     minItems: 1
                     type: string
                 type: object
+              listing:
+                description: listing is the result of spec.listObjects.
+                properties:
+                  continueAfter:
+                    description: continueAfter is set if more keys follow. It is the
+                      value of spec.listObjects.after for the next page.
+                    maxLength: 1024
+                    minLength: 1
+                    type: string
+                  omittedVersions:
+                    description: omittedVersions is the number of older versions that
+                      are left out, because one key alone has filled the page.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  versions:
+                    description: versions lists up to 200 versions, by key and then
+                      newest first.
+                    items:
+                      description: ObjectVersion is an object whose content, headers
+                        and metadata are the same in consecutive runs.
+                      properties:
+                        bytes:
+                          description: bytes is its size.
+                          format: int64
+                          minimum: 0
+                          type: integer
+                        firstRun:
+                          description: firstRun is the oldest of those runs.
+                          maxLength: 64
+                          minLength: 1
+                          type: string
+                        inNextRun:
+                          description: |-
+                            inNextRun is Changed if the next run has another version of the key, and Absent if it has none. It is not set if no
+                            later run was read.
+                          enum:
+                          - Changed
+                          - Absent
+                          type: string
+                        key:
+                          description: key is the object's key, or its first 1,024
+                            bytes.
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        lastRun:
+                          description: lastRun is the newest of those runs.
+                          maxLength: 64
+                          minLength: 1
+                          type: string
+                        modifiedAt:
+                          description: modifiedAt is when a client wrote this version.
+                          format: date-time
+                          pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          maxItems: 0
+                          minItems: 1
+                          type: string
+                        runs:
+                          description: runs is the number of runs that have this version.
+                          format: int64
+                          minimum: 0
+                          type: integer
+                      required:
+                      - key
+                      type: object
+                    maxItems: 200
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               missing:
                 description: |-
                   missing lists up to 256 streams and buckets that have failed, entirely or in part. The name * stands for all of a
@@ -1085,6 +1247,57 @@ spec:
                 maxItems: 256
                 type: array
                 x-kubernetes-list-type: atomic
+              objects:
+                description: objects is the result for the objects of all buckets.
+                properties:
+                  failed:
+                    description: failed is the number of objects that are not restored.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  failures:
+                    description: failures names up to 100 of the objects that are
+                      not restored.
+                    items:
+                      description: FailedObject is an object that is not restored.
+                      properties:
+                        bucket:
+                          description: bucket is the name of its source and bucket
+                            in the backup, such as `garage/data`.
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                        key:
+                          description: key is its key, or the first 1,024 bytes.
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        problem:
+                          description: problem is the cause, such as the server's
+                            reply.
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                      required:
+                      - bucket
+                      - key
+                      type: object
+                    maxItems: 100
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  kept:
+                    description: kept is the number of objects that existed, and that
+                      it has left as they were.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  restored:
+                    description: restored is the number of objects that the last Job
+                      has written.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                type: object
               observedGeneration:
                 description: observedGeneration is the generation that the status
                   describes.

@@ -11,10 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	utilwait "k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
@@ -26,7 +23,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // withdrawTimeout bounds the deletion of a withdrawn object, which an interrupt does not cancel.
@@ -42,7 +38,8 @@ func (a *app) backupCommand() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		Short:   "Back up now, and verify the backup",
 		Long: `Start a backup with the sources and the destination of a HoldfastBackupSchedule, and follow it until it is
-verified. Exits with 2 if it fails, is partial or needs action.`,
+verified. Exits with 2 if it fails, is partial or needs action. A backup that needs action is not cancelled, and
+continues once the cause is fixed.`,
 		Example:           "  kubectl holdfast backup nightly",
 		ValidArgsFunction: a.complete(scheduleNames),
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
@@ -73,11 +70,16 @@ func (a *app) restoreCommand() *cobra.Command {
 		Use:     "restore (SCHEDULE | -f FILE)",
 		GroupID: "operate",
 		Args:    cobra.MaximumNArgs(1),
-		Short:   "Restore streams and buckets from a backup",
+		Short:   "Restore objects, streams and buckets from a backup",
 		Long: `Restore the newest verified copy of every stream and bucket, or a selection, and read the result back. Without
 the schedule, use a HoldfastRestore manifest that names the destination. The command asks before it overwrites data, and
-exits with 2 if the result differs from the backup.`,
-		Example: `  kubectl holdfast restore nightly
+exits with 2 if the result differs from the backup.
+
+--prefix and --key restore only some objects of a bucket. With --only-missing, the restore brings back deleted objects
+and leaves all others as they are, so applications can keep writing.`,
+		Example: `  kubectl holdfast restore nightly --bucket garage/data --prefix contracts/ --only-missing
+  kubectl holdfast restore nightly --bucket garage/data --key contracts/acme.pdf
+  kubectl holdfast restore nightly
   kubectl holdfast restore nightly --bucket garage/data=data-yesterday --run 20300101T020000Z-1a2b3c4d
   kubectl holdfast restore -f restore.yaml`,
 		ValidArgsFunction: a.complete(scheduleNames),
@@ -90,6 +92,10 @@ exits with 2 if the result differs from the backup.`,
 			if err != nil {
 				return err
 			}
+			if err := source.objects.Narrow(&restore.Spec); err != nil {
+				return err
+			}
+
 			job.kind = v1alpha1.KindRestore
 			job.object = restore
 			job.status = &restore.Status.OperationStatus
@@ -115,6 +121,7 @@ exits with 2 if the result differs from the backup.`,
 	flags := command.Flags()
 	flags.StringArrayVar(&source.streams, "stream", nil, "Restore only these streams: CONNECTION/NAME[=NEW]")
 	flags.StringArrayVar(&source.buckets, "bucket", nil, "Restore only these buckets: CLUSTER/NAME[=NEW]")
+	flags.BoolVar(&source.objects.OnlyMissing, "only-missing", false, "Restore only objects that the bucket does not have")
 	flags.StringArrayVar(&overwrite, "overwrite", nil, "Overwrite this stream or bucket without asking: SOURCE/NAME")
 	flags.StringArrayVar(&accept, "accept", nil, "Accept that this stream loses or repeats messages: SOURCE/NAME")
 	command.MarkFlagsMutuallyExclusive("filename", "stream")
@@ -124,6 +131,7 @@ exits with 2 if the result differs from the backup.`,
 
 func (a *app) backupsCommand() *cobra.Command {
 	var source restoreSource
+	var bucket string
 	command := &cobra.Command{
 		Use:     "backups [SCHEDULE | -f FILE]",
 		GroupID: "inspect",
@@ -132,17 +140,28 @@ func (a *app) backupsCommand() *cobra.Command {
 		Long: `Without an argument, list what each schedule saw during its last backup: the runs, the last verified copy of
 each stream and bucket, and the expired copies that are held. With a schedule, or with a
 HoldfastRestore manifest that names a destination, a Job reads the runs there and the contents of one. That changes
-nothing at the destination. If the manifest has no path, the command lists the folders of all schedules.`,
+nothing at the destination. If the manifest has no path, the command lists the folders of all schedules.
+
+With --bucket, list that bucket's objects in all runs, or in the one that --run names. Each version of an object has
+a row, with the runs that have it.`,
 		Example: `  kubectl holdfast backups
+  kubectl holdfast backups nightly --bucket garage/data --prefix contracts/
   kubectl holdfast backups nightly --run 20300101T020000Z-1a2b3c4d
   kubectl holdfast backups -f restore.yaml`,
 		ValidArgsFunction: a.complete(scheduleNames),
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
-			if len(args) == 0 && source.file == "" && source.run == "" {
+			listsObjects := bucket != "" || source.objects.IsSet()
+			if len(args) == 0 && source.file == "" && source.run == "" && !listsObjects {
 				return a.listKnownRuns(ctx, s)
 			}
 
 			restore, err := source.build(ctx, s, args, a.In)
+			if err != nil {
+				return err
+			}
+			if listsObjects {
+				restore.Spec.ListObjects, err = source.objects.Query(bucket)
+			}
 			if err != nil {
 				return err
 			}
@@ -151,6 +170,8 @@ nothing at the destination. If the manifest has no path, the command lists the f
 	}
 
 	source.addFlags(command)
+	command.Flags().StringVar(&bucket, "bucket", "", "List the objects of this bucket: CLUSTER/NAME")
+	command.Flags().StringVar(&source.objects.After, "after", "", "List only the objects whose keys sort after this one")
 	return a.withOutput(command)
 }
 
@@ -177,7 +198,7 @@ func (a *app) listKnownRuns(ctx context.Context, s *kube.Session) error {
 // listDestination runs the restore as a dry run, and deletes it afterwards.
 func (a *app) listDestination(ctx context.Context, s *kube.Session, restore *v1alpha1.HoldfastRestore) error {
 	restore.Spec.DryRun = true
-	if err := s.Create(ctx, restore); err != nil {
+	if err := s.Create(ctx, restore, strictly); err != nil {
 		return err
 	}
 	defer a.withdraw(ctx, s, restore)
@@ -186,6 +207,9 @@ func (a *app) listDestination(ctx context.Context, s *kube.Session, restore *v1a
 	err := a.followJob(ctx, s, job, view.New(a.ErrOut))
 	if folders := restore.Status.Folders; len(folders) > 0 {
 		return a.print(backups.Folders(folders))
+	}
+	if restore.Spec.ListObjects != nil {
+		return a.printObjects(restore, err)
 	}
 
 	found := backups.Listing{
@@ -213,6 +237,23 @@ func (a *app) listDestination(ctx context.Context, s *kube.Session, restore *v1a
 	return err
 }
 
+// printObjects prints a listing of objects, also if the Job has failed to read some of the runs.
+func (a *app) printObjects(restore *v1alpha1.HoldfastRestore, failure error) error {
+	query := restore.Spec.ListObjects
+	found := backups.Objects{Bucket: query.Source + "/" + query.Bucket, ObjectListing: restore.Status.Listing}
+	if failed := restore.Status.Failure; failed.Reason != "" { // the remedies are for an object that is withdrawn
+		failure = fmt.Errorf("%s: %s", failed.Reason, failed.Message)
+	}
+	if failure != nil && len(found.Versions) == 0 {
+		return failure
+	}
+	if len(found.Versions) == 0 {
+		a.answerUnknown()
+	}
+	printErr := a.print(found)
+	return cmp.Or(printErr, failure)
+}
+
 // withdraw deletes a dry run or a blocked restore, also after an interrupt.
 func (a *app) withdraw(ctx context.Context, s *kube.Session, object client.Object) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawTimeout)
@@ -227,12 +268,16 @@ func (a *app) withdraw(ctx context.Context, s *kube.Session, object client.Objec
 type restoreSource struct {
 	file, run, copies string
 	streams, buckets  []string
+	objects           backups.ObjectFlags
 }
 
 func (r *restoreSource) addFlags(command *cobra.Command) {
 	command.Flags().StringVarP(&r.file, "filename", "f", "", "A HoldfastRestore manifest, or - for standard input")
 	command.Flags().StringVar(&r.run, "run", "", "Name of the run (default: the newest verified copy of each item)")
 	command.Flags().StringVar(&r.copies, "copies", "", "For items that vanished or shrank: BeforeLoss or Newest")
+	// Unlike a slice, an array does not split its values at commas, which keys can have.
+	command.Flags().StringArrayVar(&r.objects.Prefixes, "prefix", nil, "Only the objects whose keys start with this text")
+	command.Flags().StringArrayVar(&r.objects.Keys, "key", nil, "Only the object with exactly this key")
 }
 
 // build returns the restore that the flags and the optional schedule name in args describe.
@@ -285,111 +330,6 @@ func (r *restoreSource) fromFile(in io.Reader, namespace string) (*v1alpha1.Hold
 	return backups.ParseRestore(manifest, namespace)
 }
 
-// A backupJob is a HoldfastBackup or a HoldfastRestore that a command creates and follows.
-type backupJob struct {
-	kind   string
-	object client.Object
-	// status points into object.
-	status *v1alpha1.OperationStatus
-	// unblock, if set, is called while the object is stalled. It reports whether it has dealt with the cause.
-	unblock func(context.Context) (bool, error)
-	wait    bool
-	timeout time.Duration
-}
-
-func (j *backupJob) addFlags(command *cobra.Command) {
-	command.Flags().BoolVar(&j.wait, "wait", true, "Follow the operation until it ends")
-	command.Flags().DurationVar(&j.timeout, "timeout", 0,
-		"Stop following after this time and exit with 3; the operation continues")
-}
-
-// submit creates the object, follows it and prints the result.
-func (a *app) submit(ctx context.Context, s *kube.Session, job backupJob) error {
-	if a.output != defaultFormat {
-		a.printer = view.New(a.ErrOut) // standard output gets only the final object
-	}
-	if err := s.Create(ctx, job.object); err != nil {
-		return err
-	}
-
-	a.printer.Heading(fmt.Sprintf("Created %s %s/%s. It continues if this command exits.",
-		job.kind, job.object.GetNamespace(), job.object.GetName()))
-	var err error
-	if job.wait {
-		err = a.followJob(ctx, s, job, a.printer)
-	}
-
-	job.printResult(a.printer)
-	if a.output == defaultFormat {
-		return err
-	}
-
-	job.object.SetManagedFields(nil)
-	job.object.GetObjectKind().SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(job.kind))
-	encodeErr := a.encode(job.object)
-	return cmp.Or(err, encodeErr)
-}
-
-func (j *backupJob) printResult(p *view.Printer) {
-	if j.status.Phase == v1alpha1.PhaseCompleted {
-		p.Field(view.Green, "Done", backups.Ready(j.status).Message)
-		if restore, ok := j.object.(*v1alpha1.HoldfastRestore); ok && !restore.Spec.DryRun {
-			backups.PrintRenames(p, restore.Spec)
-		}
-	}
-	if j.status.Phase == v1alpha1.PhaseCompleted || j.status.Phase == v1alpha1.PhasePartial {
-		pruned := meta.FindStatusCondition(j.status.Conditions, v1alpha1.ConditionPruned)
-		if pruned != nil && pruned.Status == metav1.ConditionFalse {
-			p.Field(view.Yellow, "Warning", pruned.Message)
-		}
-		p.Line("")
-		backups.PrintItems(p, j.status.Items, j.status.Total.Items)
-	}
-	backups.PrintProblems(p, "Missing", j.status.Missing)
-}
-
-// followJob prints the progress until the object is Completed. It returns an error if it fails or needs the user.
-func (a *app) followJob(ctx context.Context, s *kube.Session, job backupJob, p *view.Printer) error {
-	var outage changeFilter
-	var progress backups.ProgressLog
-	start := time.Now()
-	return utilwait.PollUntilContextCancel(ctx, pollInterval/2, false, func(ctx context.Context) (bool, error) {
-		if err := s.Get(ctx, client.ObjectKeyFromObject(job.object), job.object); err != nil {
-			return false, a.tolerate(err, &outage)
-		}
-
-		switch {
-		case job.status.Phase == v1alpha1.PhaseCompleted:
-			return true, nil
-		case job.status.Phase.IsFinal():
-			a.exitCode = ExitNo
-			return false, backups.Failure(job.status)
-		case wait.NeedsUser(job.status.Waits):
-			return false, job.tryUnblock(ctx)
-		case job.timeout > 0 && time.Since(start) > job.timeout:
-			a.exitCode = ExitUnknown
-			return false, fmt.Errorf("the operation has not ended after %s, and continues", job.timeout)
-		}
-		progress.Print(p, job.status, time.Now())
-		return false, nil
-	})
-}
-
-// tryUnblock returns nil if the command can go on following a stalled object.
-func (j *backupJob) tryUnblock(ctx context.Context) error {
-	if j.unblock != nil {
-		handled, err := j.unblock(ctx)
-		if err != nil {
-			return err
-		}
-		if handled {
-			return nil
-		}
-	}
-	return fmt.Errorf("%w: %s %s is blocked by %s: %s", operate.ErrRefused, j.kind, j.object.GetName(),
-		wait.Reason(j.status.Waits), wait.Message(j.status.Waits))
-}
-
 // acknowledge obtains consent to overwrite the restore's conflicts, or deletes the restore. It returns false if the
 // restore is blocked by something else. The token covers only the conflicts that were shown.
 func (a *app) acknowledge(
@@ -414,8 +354,7 @@ func (a *app) acknowledge(
 		a.printer.Heading("DATA LOSS: restoring " + restore.Status.Run + " overwrites the following")
 		backups.PrintItems(a.printer, conflicts, int64(len(conflicts)))
 		a.printer.Line("")
-		a.printer.Field(view.Red, "Effect", "A stream is replaced, with its consumers. In a bucket, the objects of the "+
-			"backup replace those with the same keys, and other objects stay.")
+		a.printer.Field(view.Red, "Effect", backups.DescribeOverwrite(restore.Spec))
 		backups.PrintUncounted(a.printer, conflicts)
 	}
 

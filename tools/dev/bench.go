@@ -122,6 +122,8 @@ var goals = map[string]float64{
 	"RestoreObjects/alike restore-MiB":    256,
 	"RestoreObjects/metadata time/stock":  1.25,
 	"RestoreObjects/metadata restore-MiB": 256,
+	"RestoreSelection large/small":        2,
+	"RestoreSelection restore-MiB":        256,
 	"RestoreBuckets time/bare":            1.5,
 
 	"Large/nats oom-kills":         0,

@@ -44,6 +44,7 @@ type HoldfastRestoreList struct {
 // +kubebuilder:validation:XValidation:rule="has(self.scheduleName) != has(self.destination)",message="exactly one of scheduleName and destination must be set"
 // +kubebuilder:validation:XValidation:rule="has(self.path) == has(self.destination) || !has(self.path) && has(self.dryRun) && self.dryRun",message="path and destination must be set together"
 // +kubebuilder:validation:XValidation:rule="!has(self.run) || !has(self.copies)",message="run and copies exclude each other"
+// +kubebuilder:validation:XValidation:rule="!has(self.listObjects) || has(self.dryRun) && self.dryRun && (has(self.scheduleName) || has(self.path))",message="listObjects requires dryRun, and scheduleName or path"
 type HoldfastRestoreSpec struct {
 	// scheduleName names the HoldfastBackupSchedule in this namespace whose destination has the run.
 	// +optional
@@ -78,6 +79,9 @@ type HoldfastRestoreSpec struct {
 	// dryRun only lists the runs at the destination and the contents of the selected run in the status.
 	// +optional
 	DryRun bool `json:"dryRun,omitempty"`
+	// listObjects makes a dry run list the objects of one bucket in status.listing. It reads every run, unless run is set.
+	// +optional
+	ListObjects *ObjectQuery `json:"listObjects,omitempty"`
 	// nats selects streams, and the accounts to restore them into.
 	// +optional
 	// +listType=atomic
@@ -115,7 +119,8 @@ type NATSTarget struct {
 	Rename []Rename `json:"rename,omitempty"`
 }
 
-// GarageTarget restores buckets of one source, with their settings.
+// GarageTarget restores buckets of one source, with their settings. With objects or onlyMissing, it restores no
+// settings.
 type GarageTarget struct {
 	// clusterRef names the GarageCluster to restore into. Another namespace needs the GarageReferenceGrant that a
 	// GarageKey needs, and can restore only into its own GarageBuckets.
@@ -130,6 +135,14 @@ type GarageTarget struct {
 	// buckets selects buckets by their names in the backup. Defaults to all.
 	// +optional
 	Buckets Selection `json:"buckets,omitzero"`
+	// objects restores only these objects of the selected buckets. Defaults to all. The restore fails without a change if
+	// a prefix, a key or a bucket matches no object in the backup.
+	// +optional
+	Objects *ObjectSelection `json:"objects,omitempty"`
+	// onlyMissing restores only the objects whose keys the bucket does not have. It needs no acknowledgement, and clients
+	// can keep writing. It can still replace an upload of a missing key that is in progress at the same moment.
+	// +optional
+	OnlyMissing bool `json:"onlyMissing,omitempty"`
 	// rename restores selected buckets under other names.
 	// +optional
 	// +listType=atomic
@@ -156,6 +169,12 @@ type Rename struct {
 type HoldfastRestoreStatus struct {
 	OperationStatus `json:",inline"`
 	ConflictStatus  `json:",inline"`
+	// objects is the result for the objects of all buckets.
+	// +optional
+	Objects ObjectResults `json:"objects,omitzero"`
+	// listing is the result of spec.listObjects.
+	// +optional
+	Listing ObjectListing `json:"listing,omitzero"`
 	// folders lists up to 256 values for spec.path, after a dry run without one.
 	// +optional
 	// +listType=atomic

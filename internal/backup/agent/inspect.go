@@ -47,16 +47,23 @@ func (a *agent) inspect(ctx context.Context) error {
 
 	until := cmp.Or(a.Run, a.Until)
 	catalog = slices.DeleteFunc(catalog, func(run *repository.Run) bool { return until != "" && run.Name > until })
-	if a.Run == "" {
-		chosen := a.choose(catalog, a.Choice)
-		return a.report(ctx, chosen)
+	if a.Search != nil {
+		return a.search(ctx, catalog)
 	}
 
-	copies := a.contents(catalog)
-	if len(copies) == 0 {
+	var copies []*repository.Copy
+	if a.Run == "" {
+		copies = a.choose(catalog, a.Choice)
+	} else {
+		copies = a.contents(catalog)
+	}
+	if a.Run != "" && len(copies) == 0 {
 		return failure.New(task.RunNotFound, "the destination has no run %s with a copy", a.Run)
 	}
-	return a.report(ctx, copies)
+	if err := a.report(ctx, copies); err != nil {
+		return err
+	}
+	return a.checkWanted(ctx, catalog, copies)
 }
 
 // report adds the copies to the result, with their settings or Secrets.

@@ -35,6 +35,12 @@ type step struct {
 	isApplied bool
 }
 
+// hasOnlyNamedObjects reports whether the user has named each object. The copy has those, whatever else it lacks.
+func (s *step) hasOnlyNamedObjects() bool {
+	bucket, ok := s.restorer.(*buckets.Restore)
+	return ok && len(bucket.Target.Objects.Keys) > 0 && len(bucket.Target.Objects.Prefixes) == 0
+}
+
 func (a *agent) restore(ctx context.Context) error {
 	var steps []*step
 	add := func(r restorer, record *repository.Item, kind task.Kind, source string, target task.Target) *step {
@@ -63,6 +69,8 @@ func (a *agent) restore(ctx context.Context) error {
 		client := buckets.NewClient(ctx, cluster.S3)
 		for _, target := range cluster.Buckets {
 			r := &buckets.Restore{Client: client, Repository: a.repo, Slots: a.slots, Target: target, Resume: a.Resume}
+			r.Acknowledged = overwrite.Acknowledged(a.Accepted,
+				task.Item{Kind: task.Bucket, Source: cluster.Source, Name: target.As})
 			add(r, &r.Item, task.Bucket, cluster.Source, target)
 		}
 	}
@@ -72,7 +80,16 @@ func (a *agent) restore(ctx context.Context) error {
 		}
 		defer a.unpin(ctx)
 	}
+	defer a.countObjects(steps)
 	return a.apply(ctx, steps)
+}
+
+func (a *agent) countObjects(steps []*step) {
+	for _, s := range steps {
+		if bucket, ok := s.restorer.(*buckets.Restore); ok {
+			a.result.Add(bucket.Results())
+		}
+	}
 }
 
 func namesOf(steps []*step) []task.Item {
@@ -253,6 +270,8 @@ func (a *agent) readBack(ctx context.Context, s *step) error {
 		return err
 	case found < item.Entries:
 		return failure.New(task.Differs, "the target has %d of the copy's %d entries", found, item.Entries)
+	case s.hasOnlyNamedObjects():
+		return nil
 	case s.record.Unfinished:
 		return failure.New(task.Differs, "the copy is incomplete, because it was taken after an unfinished restore or copy")
 	case s.record.IsIncomplete():

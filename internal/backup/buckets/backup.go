@@ -138,7 +138,7 @@ func (b *backup) scan(ctx context.Context, group *errgroup.Group, queue chan<- p
 		defer c.stop()
 	}
 
-	for listed, listErr := range b.client.list(ctx, b.item.Name) {
+	for listed, listErr := range b.client.list(ctx, b.item.Name, "") {
 		earlier, err := findStored(cursors, listed)
 		if err := cmp.Or(listErr, err); err != nil {
 			return err
@@ -267,7 +267,7 @@ func (b *backup) store(
 		}
 	}
 
-	err := b.unreadable.retry(ctx, task.SourceFailed, func() error { return b.transfer(ctx, listed, isBelowFile, result) })
+	err := b.unreadable.retry(ctx, func() error { return b.transfer(ctx, listed, isBelowFile, result) })
 	if failure.Reason(err) != task.SourceFailed {
 		return err
 	}

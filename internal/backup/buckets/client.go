@@ -38,10 +38,10 @@ func NewClient(ctx context.Context, config task.S3) *Client {
 }
 
 // list is like listUnordered, but fails unless the keys ascend.
-func (c *Client) list(ctx context.Context, bucket string) iter.Seq2[task.Object, error] {
+func (c *Client) list(ctx context.Context, bucket, prefix string) iter.Seq2[task.Object, error] {
 	return func(yield func(task.Object, error) bool) {
 		previous := ""
-		for object, err := range c.listUnordered(ctx, bucket) {
+		for object, err := range c.listUnordered(ctx, bucket, prefix) {
 			if err == nil && object.Key <= previous {
 				err = failure.New(task.SourceFailed, "listing the bucket: the key %q is out of order", object.Key)
 			}
@@ -54,11 +54,11 @@ func (c *Client) list(ctx context.Context, bucket string) iter.Seq2[task.Object,
 	}
 }
 
-// listUnordered yields the key, size, ETag and modification time of each object. Not every S3 service sorts them.
-func (c *Client) listUnordered(ctx context.Context, bucket string) iter.Seq2[task.Object, error] {
+// listUnordered yields the key, size, ETag and modification time of each object with the prefix, which can be empty.
+// Not every S3 service sorts them.
+func (c *Client) listUnordered(ctx context.Context, bucket, prefix string) iter.Seq2[task.Object, error] {
 	return func(yield func(task.Object, error) bool) {
-		pages := s3.NewListObjectsV2Paginator(c.s3,
-			&s3.ListObjectsV2Input{Bucket: &bucket, EncodingType: types.EncodingTypeUrl})
+		pages := c.pages(bucket, prefix, nil)
 		for pages.HasMorePages() {
 			objects, err := nextPage(ctx, pages)
 			if err != nil {
@@ -72,6 +72,17 @@ func (c *Client) listUnordered(ctx context.Context, bucket string) iter.Seq2[tas
 			}
 		}
 	}
+}
+
+// pages returns a listing. A nil size leaves the size of its pages to the server.
+func (c *Client) pages(bucket, prefix string, size *int32) *s3.ListObjectsV2Paginator {
+	input := &s3.ListObjectsV2Input{Bucket: &bucket, EncodingType: types.EncodingTypeUrl, MaxKeys: size}
+	if prefix != "" {
+		input.Prefix = &prefix
+	}
+	return s3.NewListObjectsV2Paginator(c.s3, input, func(options *s3.ListObjectsV2PaginatorOptions) {
+		options.Limit = aws.ToInt32(size)
+	})
 }
 
 func nextPage(ctx context.Context, pages *s3.ListObjectsV2Paginator) ([]task.Object, error) {
@@ -193,10 +204,16 @@ const (
 )
 
 // Slots limits the transfers of all buckets together, and with them the agent's memory.
-type Slots struct{ free *semaphore.Weighted }
+type Slots struct {
+	free *semaphore.Weighted
+	// remembered counts the entries of indexes that restores keep in memory.
+	remembered *semaphore.Weighted
+}
 
 // NewSlots returns the slots of one agent.
-func NewSlots() Slots { return Slots{free: semaphore.NewWeighted(repository.SmallTransfers)} }
+func NewSlots() Slots {
+	return Slots{free: semaphore.NewWeighted(repository.SmallTransfers), remembered: semaphore.NewWeighted(maxRemembered)}
+}
 
 // start runs a transfer in the group, as soon as fewer than repository.Transfers are running.
 func (s Slots) start(ctx context.Context, group *errgroup.Group, key string, transfer func() error) error {

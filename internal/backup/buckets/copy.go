@@ -101,7 +101,7 @@ func (p *pass) run(ctx context.Context) (*overwrite.Survey, error) {
 		seen = append(seen, maphash.String(seed, key))
 		return true
 	}
-	if err := p.visit(ctx, p.Source.listUnordered(ctx, p.From), rememberAll); err != nil {
+	if err := p.visit(ctx, p.Source.listUnordered(ctx, p.From, ""), rememberAll); err != nil {
 		return nil, fmt.Errorf("bucket %s of the source: %w", p.From, err)
 	}
 
@@ -110,7 +110,7 @@ func (p *pass) run(ctx context.Context) (*overwrite.Survey, error) {
 		_, found := slices.BinarySearch(seen, maphash.String(seed, key))
 		return !found
 	}
-	if err := p.visit(ctx, p.Target.list(ctx, p.To), isUnseen); err != nil {
+	if err := p.visit(ctx, p.Target.list(ctx, p.To, ""), isUnseen); err != nil {
 		return nil, err
 	}
 	p.survey.Unreadable = int64(p.failed.count)
@@ -123,7 +123,7 @@ func (p *pass) visit(ctx context.Context, listing iter.Seq2[task.Object, error],
 	for listed, err := range listing {
 		if err == nil && selects(listed.Key) {
 			err = p.Slots.start(ctx, &group, listed.Key, func() error {
-				err := p.failed.retry(ctx, task.SourceFailed, func() error { return p.handle(ctx, listed.Key) })
+				err := p.failed.retry(ctx, func() error { return p.handle(ctx, listed.Key) })
 				if err != nil {
 					p.failed.record(listed.Key, err)
 				}

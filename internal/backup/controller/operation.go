@@ -69,7 +69,7 @@ func (o *operation) handler(name task.Operation, p procedure) resource.Handler {
 			if problem == nil {
 				return
 			}
-			problem.Wait.Operation = wait.Operation{Name: string(name), Step: string(o.Status.Phase)}
+			problem.Wait.Operation = wait.Operation{Name: string(name), Step: o.Status.Step()}
 			progress := o.Status.Progress
 			if o.hasJob() {
 				problem.Wait.Operation.Done = int(progress.Done)
@@ -96,8 +96,11 @@ func (o *operation) conclude(ctx context.Context, p procedure) error {
 	}
 
 	next := advice[failure.Reason]
-	if o.Kind == v1alpha1.KindCopy {
+	switch o.Kind {
+	case v1alpha1.KindCopy:
 		next = cmp.Or(copyAdvice[failure.Reason], next)
+	case v1alpha1.KindRestore:
+		next = cmp.Or(restoreAdvice[failure.Reason], next)
 	}
 
 	failed := gateSucceeded.Closed(outcome(o.Status)).With(wait.Do(next))

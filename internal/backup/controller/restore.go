@@ -24,7 +24,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -47,10 +46,18 @@ func (c *Controller) startRestore(s *resource.Session, object *v1alpha1.Holdfast
 }
 
 func (r *restore) summary() string {
+	if r.object.Spec.ListObjects != nil {
+		return "Nothing was restored. status.listing lists the objects."
+	}
 	if r.object.Spec.DryRun {
 		return "Nothing was restored. status.runs lists the runs, and status.items the contents of the selected one."
 	}
 	message := fmt.Sprintf("Run %s is restored (%s).", r.Status.Run, describeTotal(r.Status.Total))
+	if restoresOnlyObjects(r.object.Spec) {
+		objects := r.object.Status.Objects
+		message = fmt.Sprintf("Objects restored from run %s: %d. Existing objects left as they were: %d.",
+			r.Status.Run, objects.Restored, objects.Kept)
+	}
 	if slices.ContainsFunc(r.Status.Items, func(item v1alpha1.Item) bool { return item.Run != r.Status.Run }) {
 		message += " Some copies are from earlier runs: see status.items."
 	}
@@ -120,12 +127,14 @@ func (r *restore) inspect(ctx context.Context, job jobs.Spec) (err error) {
 		t.Until = r.Status.Run
 		t.Choice = task.Choice(spec.Copies)
 		t.Writer = string(schedule.UID)
+		t.Search = searchOf(spec.ListObjects)
+		t.Wanted = wantedBy(spec)
 		switch {
 		case spec.ScheduleName != "": // a path, unlike a schedule's name, says whose backups the user wants
 			t.Clusters = admittedClusters(owner.Site{Cluster: r.ClusterID, Via: schedule})
 		case spec.Path == "":
 			t.Operation = task.List
-		case spec.DryRun:
+		case spec.DryRun && t.Search == nil:
 			t.ReportKey = make([]byte, reportKeyBytes)
 			_, _ = rand.Read(t.ReportKey) // it never fails
 		}
@@ -145,6 +154,8 @@ func (r *restore) inspect(ctx context.Context, job jobs.Spec) (err error) {
 		result.Items[i].Namespace = sources.NamespaceOf(item, schedule.Spec.Sources)
 	}
 	r.Status.Phase = v1alpha1.PhaseRunning
+	r.object.Status.Listing = convertListing(result.Listing)
+	result.Listing = task.Listing{}
 	r.choose(result)
 	if r.Status.Phase != v1alpha1.PhaseFailed {
 		err = r.keep(ctx, before.Job.Name, result)
@@ -271,6 +282,7 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 		result.Failure = &task.Failure{Reason: task.RunNotFound, Message: task.Problems(found.Missing)}
 	}
 
+	r.object.Status.Objects = convertObjectResults(result.ObjectResults)
 	r.recordItems(r.warnOfWithheld(result.Items))
 	r.recordFailure(result)
 	r.finish(len(result.Items) > 0)
@@ -293,7 +305,7 @@ func (r *restore) block(conflicts []task.Item) {
 		r.fail(v1alpha1.ReasonWouldOverwrite, "Too many targets have data. Restore a smaller selection.")
 		return
 	}
-	status.Conflicts = append(status.Conflicts, convertItems(conflicts, len(conflicts))...)
+	status.Conflicts = withConflicts(status.Conflicts, convertItems(conflicts, len(conflicts)))
 	status.Phase = v1alpha1.PhaseBlocked
 	status.OverwriteToken = r.token()
 }
@@ -309,12 +321,7 @@ func (r *restore) awaitConsent() error {
 			continue
 		}
 		names = append(names, strings.ToLower(item.Kind)+" "+item.Name)
-		what := "the contents of stream"
-		if item.Kind == string(task.Bucket) {
-			what = "the objects with restored keys in bucket"
-		}
-
-		asked.Loss = append(asked.Loss, loss.Whole(what, item.Name))
+		asked.Loss = append(asked.Loss, lossOf(r.object.Spec, item))
 	}
 	if len(names) > 0 {
 		causes = slices.Insert(causes, 0, "The restore would overwrite data in "+msgfmt.Names(names))
@@ -323,7 +330,7 @@ func (r *restore) awaitConsent() error {
 	r.object.Status.OverwriteToken = asked.Token
 	if !asked.Given() {
 		return resource.Blocked(gateOverwrite.Closed(msgfmt.Clauses(causes)).With(
-			r.Deletion("To keep the data, delete this restore and restore under another name"),
+			r.Deletion("To keep the data, delete this restore. Restore under another name, or only the missing objects"),
 			asked.Remedy("Otherwise, acknowledge status.conflicts")))
 	}
 
@@ -414,7 +421,9 @@ func (r *restore) resolve(ctx context.Context, t *task.Task, route route) (func(
 			return err
 		}
 		t.Garage = append(t.Garage, issued...)
-		r.fillings = append(r.fillings, filling{cluster: cluster, buckets: buckets})
+		if route.fillsBuckets() {
+			r.fillings = append(r.fillings, filling{cluster: cluster, buckets: buckets})
+		}
 		return nil
 	}, nil
 }
@@ -464,7 +473,7 @@ func (r *restore) restoreSettings(ctx context.Context, routes []route, result *t
 			return restored[task.Item{Kind: route.kind, Source: route.source, Name: target.Name}.String()]
 		}
 		route.targets = slices.DeleteFunc(route.targets, func(target task.Target) bool { return itemOf(target) == nil })
-		if route.kind != task.Bucket || len(route.targets) == 0 {
+		if !route.restoresSettings() || len(route.targets) == 0 {
 			continue
 		}
 		cluster, buckets, err := r.buckets(ctx, route)

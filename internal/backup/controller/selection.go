@@ -19,8 +19,18 @@ type route struct {
 	to        v1alpha1.ObjectReference
 	selection v1alpha1.Selection
 	rename    []v1alpha1.Rename
-	targets   []task.Target
+	// objects and onlyMissing narrow the restore of buckets.
+	objects     task.ObjectSelection
+	onlyMissing bool
+	targets     []task.Target
 }
+
+// fillsBuckets reports whether the route gives buckets every key of their copies. A selection of objects neither leaves
+// a bucket half restored, nor finishes one that is.
+func (r *route) fillsBuckets() bool { return r.kind == task.Bucket && r.objects.IsAll() }
+
+// restoresSettings reports whether the route brings back buckets as they were. Any other changes only objects.
+func (r *route) restoresSettings() bool { return r.fillsBuckets() && !r.onlyMissing }
 
 // routesOf returns the routes that the spec declares, or else one for each source of the items.
 func routesOf(spec v1alpha1.HoldfastRestoreSpec, items []task.Item) (routes []route) {
@@ -34,7 +44,7 @@ func routesOf(spec v1alpha1.HoldfastRestoreSpec, items []task.Item) (routes []ro
 	for _, t := range spec.Garage {
 		routes = append(routes, route{
 			kind: task.Bucket, source: cmp.Or(t.Source, t.ClusterRef.Name), to: t.ClusterRef,
-			selection: t.Buckets, rename: t.Rename,
+			selection: t.Buckets, rename: t.Rename, objects: objectsOf(t.Objects), onlyMissing: t.OnlyMissing,
 		})
 	}
 	if len(routes) > 0 {
@@ -79,7 +89,10 @@ func planRestore(
 			if item.Vanished && slices.Contains(r.selection.Include, item.Name) { // the user has asked for it by name
 				item.Problem = ""
 			}
-			target := task.Target{Name: item.Name, Run: item.Run, As: r.nameOf(item.Name), Settings: item.Settings}
+			target := task.Target{
+				Name: item.Name, Run: item.Run, As: r.nameOf(item.Name), Settings: item.Settings,
+				Objects: r.objects, OnlyMissing: r.onlyMissing,
+			}
 			place := fmt.Sprintf("%s %s in %s/%s", r.kind, target.As, cmp.Or(r.to.Namespace, namespace), r.to.Name)
 			// A conflict does not name its server, so one acknowledgement would cover two targets with the same origin.
 			origin := fmt.Sprint(r.kind, "/", r.source, "/", target.As)

@@ -61,7 +61,7 @@ func settlementsOf(routes []route, result *task.Result) (all []settlement) {
 				outcomes[target.As] = sources.Untouched
 			}
 		}
-		if route.kind == task.Bucket && len(outcomes) > 0 {
+		if route.fillsBuckets() && len(outcomes) > 0 {
 			all = append(all, settlement{to: route.to, outcomes: outcomes})
 		}
 	}

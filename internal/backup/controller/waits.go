@@ -62,6 +62,12 @@ var advice = map[string]string{
 	owner.ReasonOwnedByOtherCluster:  "After the loss of a Kubernetes cluster, use the plugin's recover command",
 }
 
+// restoreAdvice overrides advice for a HoldfastRestore.
+var restoreAdvice = map[string]string{
+	v1alpha1.ReasonSourceFailed: "Fix the causes in status.missing and status.objects.failures, and restore the " +
+		"same run again",
+}
+
 // copyAdvice overrides advice for a HoldfastCopy.
 var copyAdvice = map[string]string{
 	v1alpha1.ReasonSourceFailed: "Check spec.source, and that the Job can reach both buckets",

@@ -109,3 +109,13 @@ func Lists(conflicts []task.Item, conflict task.Item) bool {
 func IsAcknowledged(accepted []task.Item, target task.Item) bool {
 	return slices.ContainsFunc(accepted, func(c task.Item) bool { return c.IsOverwrite() && target.Covers(c) })
 }
+
+// Acknowledged returns the number of entries that the user was shown when they agreed to overwrite a target.
+func Acknowledged(accepted []task.Item, target task.Item) (entries int64) {
+	for _, c := range accepted {
+		if c.IsOverwrite() && target.Covers(c) {
+			entries = max(entries, c.Entries)
+		}
+	}
+	return entries
+}

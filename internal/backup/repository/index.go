@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"iter"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
@@ -24,37 +22,6 @@ func (i Item) ObjectPath(object task.Object) string {
 		return i.Path(object.Run, "hashed/"+hashOf([]byte(object.Key)))
 	}
 	return i.Path(object.Run, "objects/"+object.Key)
-}
-
-// Objects downloads and checks the index of a bucket's copy, and yields its objects in the order of their keys. It
-// stops after an error.
-func (r *Repository) Objects(ctx context.Context, item Item) iter.Seq2[task.Object, error] {
-	return func(yield func(task.Object, error) bool) {
-		file, err := r.Fetch(ctx, item.Path(item.Run, indexFile), item.Files[indexFile])
-		if err != nil {
-			yield(task.Object{}, err)
-			return
-		}
-		defer file.Close()
-		lines, err := gzip.NewReader(file)
-		if err != nil {
-			yield(task.Object{}, err)
-			return
-		}
-
-		decoder := json.NewDecoder(lines)
-		for {
-			var object task.Object
-			err := decoder.Decode(&object)
-			if errors.Is(err, io.EOF) {
-				return
-			}
-			wantsMore := yield(object, err)
-			if !wantsMore || err != nil {
-				return
-			}
-		}
-	}
 }
 
 // An IndexWriter collects a bucket's index, and its file list for stock rclone, in the scratch directory.

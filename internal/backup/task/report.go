@@ -49,6 +49,10 @@ type Result struct {
 	Conflicts []Item `json:"conflicts,omitempty"`
 	// Begun is true if a Copy has begun to write, or if the Conflicts arose only after the Restore had.
 	Begun bool `json:"begun,omitempty"`
+	// ObjectResults is what a Restore has done with objects.
+	ObjectResults
+	// Listing is the result of Task.Search.
+	Listing
 	// OwnerCluster is the Kubernetes cluster that wrote the newest run.
 	OwnerCluster string `json:"ownerCluster,omitempty"`
 	// Sealed has the Secrets that Inspect has chosen, under Task.ReportKey. The controller opens them as Identities.
@@ -83,7 +87,7 @@ const maxListed = 50_000
 
 // UnmarshalJSON checks the lengths of the lists before it allocates them.
 func (r *Result) UnmarshalJSON(data []byte) error {
-	var lists struct{ Items, Missing, Held, Runs, Removed, Conflicts, Folders boundedList }
+	var lists struct{ Items, Missing, Held, Runs, Removed, Conflicts, Folders, FailedObjects, Versions boundedList }
 	if err := json.Unmarshal(data, &lists); err != nil {
 		return err
 	}
@@ -130,6 +134,8 @@ const (
 	Corrupt Reason = "Corrupt"
 	// RunNotFound means that the destination has no such run or copy.
 	RunNotFound Reason = "RunNotFound"
+	// NothingSelected means that a selection of objects does not match the backup.
+	NothingSelected Reason = "NothingSelected"
 	// Differs means that a restored target does not have what its copy has.
 	Differs Reason = "Differs"
 	// WouldOverwrite accompanies Result.Conflicts.

@@ -90,6 +90,10 @@ type Task struct {
 	// Choice tells Inspect what to do about lost items, and Until, if set, makes it ignore later runs.
 	Choice Choice `json:"choice,omitempty"`
 	Until  string `json:"until,omitempty"`
+	// Search, if set, makes Inspect list the objects of one bucket instead of choosing copies.
+	Search *Search `json:"search,omitempty"`
+	// Wanted has the object selections of a restore. Inspect fails unless they match the chosen copies.
+	Wanted []Wanted `json:"wanted,omitempty"`
 	// SamplePercent, from 1 to 100, is the share of the inherited files that Verify reads back.
 	SamplePercent int       `json:"samplePercent,omitempty"`
 	Retention     Retention `json:"retention,omitzero"`
@@ -215,6 +219,10 @@ type Target struct {
 	// Overwrite allows a Restore to replace a stream that was used, or to write into a bucket that has other objects than
 	// those of the copy.
 	Overwrite bool `json:"overwrite,omitempty"`
+	// Objects limits the Restore of a bucket to some of its objects.
+	Objects ObjectSelection `json:"objects,omitzero"`
+	// OnlyMissing limits it to the keys that the bucket does not have.
+	OnlyMissing bool `json:"onlyMissing,omitempty"`
 }
 
 // A Selection chooses names by the patterns of path.Match. The zero value chooses all.

@@ -222,10 +222,12 @@ func Failure(status *v1alpha1.OperationStatus) error {
 const explainAfter = 20 * time.Second
 
 // A ProgressLog prints a line for each step of a backup or a restore. It adds the controller's message if a step is
-// slow, or waits for a source or the destination. The zero value is ready to use.
+// slow, or waits for a source, the destination or another backup. The zero value is ready to use.
 type ProgressLog struct {
 	step, message string
 	printed       time.Time
+	// hasShownFailure is true once the log has the failure of a backup that still verifies or prunes.
+	hasShownFailure bool
 }
 
 // Print writes what has changed since the last call.
@@ -233,7 +235,10 @@ func (l *ProgressLog) Print(p *view.Printer, status *v1alpha1.OperationStatus, n
 	ready := Ready(status)
 	step := Step(status)
 	message := ready.Message
-	waiting := ready.Reason == v1alpha1.ReasonSourceNotReady || ready.Reason == v1alpha1.ReasonDestinationNotReady
+	waiting := slices.Contains([]string{
+		v1alpha1.ReasonSourceNotReady, v1alpha1.ReasonDestinationNotReady, v1alpha1.ReasonReferenceNotPermitted,
+		v1alpha1.ReasonQueued,
+	}, ready.Reason)
 	if ready.Reason == v1alpha1.ReasonJobRunning { // the remedies apply only once the Job has stopped advancing
 		message = wait.Message(status.Waits)
 	}
@@ -242,10 +247,17 @@ func (l *ProgressLog) Print(p *view.Printer, status *v1alpha1.OperationStatus, n
 	}
 
 	stamp := now.Format(time.TimeOnly)
+	if status.Failure.Reason != "" && !l.hasShownFailure {
+		p.Field(view.Red, stamp, failedStep(status)+": "+status.Failure.Message)
+		l.hasShownFailure = true
+	}
+
 	switch {
 	case step != l.step:
 		p.Field(view.Cyan, stamp, step)
-		*l = ProgressLog{step: step, printed: now}
+		l.step = step
+		l.message = ""
+		l.printed = now
 	case message != l.message && (waiting || now.Sub(l.printed) >= explainAfter):
 		p.Field(view.Cyan, stamp, message)
 		l.message = message
@@ -253,16 +265,27 @@ func (l *ProgressLog) Print(p *view.Printer, status *v1alpha1.OperationStatus, n
 	}
 }
 
-// Step returns the phase, with the running Job's progress.
+// failedStep names the step that has failed in a backup which goes on.
+func failedStep(status *v1alpha1.OperationStatus) string {
+	switch {
+	case meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionVerified) != nil:
+		return "The backup has not passed its verification"
+	case status.Phase == v1alpha1.PhaseVerifying:
+		return "Copying to the destination has failed in part"
+	}
+	return "Copying to the destination has failed"
+}
+
+// Step returns the current step, with the running Job's progress.
 func Step(status *v1alpha1.OperationStatus) string {
 	progress := status.Progress
 	switch {
 	case status.Phase == "":
 		return string(v1alpha1.PhasePending)
 	case progress.Total == 0 || status.Job.UID == "": // between Jobs, the progress is that of the last one
-		return string(status.Phase)
+		return status.Step()
 	default:
-		return fmt.Sprintf("%s %s %s", status.Phase, view.Bar(int(progress.Done), int(progress.Total)),
+		return fmt.Sprintf("%s %s %s", status.Step(), view.Bar(int(progress.Done), int(progress.Total)),
 			msgfmt.Size(progress.Bytes))
 	}
 }
