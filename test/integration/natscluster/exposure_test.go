@@ -97,3 +97,33 @@ func TestExternalServiceIsNeverWithoutItsLogins(t *testing.T) {
 	}, "3s").Should(gomega.MatchError(nats.ErrAuthorization))
 	l.Expect(l.processes()).To(gomega.Equal(processes))
 }
+
+// Validation admits this edit, because the anonymous user already exists.
+func TestAnonymousUserCannotSpreadToAnExternalService(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	l := start(t)
+	users := func(types string) string {
+		return `users: [` + appUser + `, {name: guest, anonymous: true, connectionTypes: [` + types + `]}]`
+	}
+	cluster := plain("demo", 1)
+	cluster.Spec.Service = balanced()
+	cluster.Spec.WebSocket = &v1beta1.AdvertisedListener{}
+	cluster.Spec.StaticAuth = l.staticAuth(users("WEBSOCKET"))
+	l.Add(loginSecret(), cluster)
+	l.untilSteady("demo")
+	connect := func() error {
+		connection, err := nats.Connect(l.clientURL("demo-0"))
+		if err == nil {
+			connection.Close()
+		}
+		return err
+	}
+
+	l.change("demo", l.useAuth(users("WEBSOCKET, STANDARD")))
+	l.until("demo", "blocked", needsConsent)
+	l.Consistently(connect, "3s").Should(gomega.MatchError(nats.ErrAuthorization))
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.ExposeWithoutLogins = new(true) })
+	l.Eventually(connect).Should(gomega.Succeed())
+}

@@ -62,6 +62,25 @@ func (p plan) externalServices(objects []client.Object) (found []ExternalService
 	return found
 }
 
+// ExposedListeners returns the listeners that the spec publishes outside Kubernetes without client certificates, and
+// that an anonymous user of static may use. It needs no valid spec.
+func ExposedListeners(cluster *v1beta1.NatsCluster, static *v1beta1.StaticAuth) (found []string) {
+	p := plan{cluster: cluster, listeners: Listeners(cluster)}
+	auths := ClientAuths(cluster.Spec)
+	for _, candidate := range append(listenerServices(p), clientService(p)) {
+		service, isService := candidate.(*corev1.Service)
+		if !isService || !IsExternalType(service.Spec.Type) {
+			continue
+		}
+		for _, port := range service.Spec.Ports {
+			if auths[port.Name].CASecretRef.Name == "" && admitsAnonymous(port.Name, static) {
+				found = append(found, port.Name)
+			}
+		}
+	}
+	return found
+}
+
 // ConfigAdmitsAnonymous reports whether nothing in a server's ConfigMap requires credentials on the listener.
 func ConfigAdmitsAnonymous(configMap *corev1.ConfigMap, listener string) bool {
 	var config object

@@ -74,7 +74,7 @@ func delayExposure(ctx context.Context, live client.Reader, snap observe.Snapsho
 		return nil
 	}
 
-	wantedPod := rendered.Servers[0].StatefulSet.Spec.Template.Spec
+	wantedPod := rendered.Servers[0].StatefulSet.Spec.Template
 	for _, wanted := range rendered.External {
 		lacksLogins := func(server observe.Server) bool { return runsWithoutLogins(server, wantedPod, wanted.Service) }
 		if len(wanted.Open) > 0 || !slices.ContainsFunc(snap.Known().Running(), lacksLogins) {
@@ -94,19 +94,21 @@ func delayExposure(ctx context.Context, live client.Reader, snap observe.Snapsho
 	return nil
 }
 
-// runsWithoutLogins reports whether the server may admit anyone on a port of the Service. A server that reads its
-// accounts from a Secret, or already has the secret settings of wantedPod, has the logins of the spec.
-func runsWithoutLogins(server observe.Server, wantedPod corev1.PodSpec, service *corev1.Service) bool {
-	var pod corev1.PodSpec
+// runsWithoutLogins reports whether the server may admit anyone on a port of the Service. A server has the logins of
+// the spec if it already has the secret settings of wanted, or started with its static accounts and anonymous user.
+func runsWithoutLogins(server observe.Server, wanted corev1.PodTemplateSpec, service *corev1.Service) bool {
+	var pod corev1.PodTemplateSpec
 	if server.Pod != nil {
-		pod = server.Pod.Spec
+		pod = corev1.PodTemplateSpec{ObjectMeta: server.Pod.ObjectMeta, Spec: server.Pod.Spec}
 	} else {
-		pod = server.StatefulSet.Spec.Template.Spec
+		pod = server.StatefulSet.Spec.Template
 	}
 
-	wantedKey := render.ExtraConfigKey(wantedPod)
-	hasSecretSettings := wantedKey != "" && wantedKey == render.ExtraConfigKey(pod) && !render.MountsAccounts(wantedPod)
-	if render.MountsAccounts(pod) || hasSecretSettings {
+	const started = v1beta1.AnnotationStaticAuth
+	hasAccounts := render.MountsAccounts(pod.Spec) && pod.Annotations[started] == wanted.Annotations[started]
+	key := render.ExtraConfigKey(wanted.Spec)
+	hasSecretSettings := key != "" && key == render.ExtraConfigKey(pod.Spec) && !render.MountsAccounts(wanted.Spec)
+	if hasAccounts || hasSecretSettings {
 		return false
 	}
 	return slices.ContainsFunc(service.Spec.Ports, func(port corev1.ServicePort) bool {

@@ -46,8 +46,8 @@ func accepted(user v1beta1.StaticUser, kind v1beta1.ConnectionType, mapped []v1b
 	return (fits || user.NKeySecretRef.Name != "") && slices.Contains(typesOf(user), kind)
 }
 
-// checkAccess blocks an edit that locks clients out as a side effect. record is the value of keyApplied, and inUse is
-// true if a server mounts the file.
+// checkAccess blocks an edit that locks clients out, or lets everyone in, as a side effect. record is the value of
+// keyApplied, and inUse is true if a server mounts the file.
 func checkAccess(snap observe.Snapshot, f file, record []byte, inUse bool) wait.Wait {
 	if len(snap.Known().Existing()) == 0 || snap.NeverReady() || f.hasToken() {
 		return wait.Wait{}
@@ -58,6 +58,10 @@ func checkAccess(snap observe.Snapshot, f file, record []byte, inUse bool) wait.
 
 	var applied v1beta1.StaticAuth
 	_ = json.Unmarshal(record, &applied) // empty if the Secret is new
+	if opened := checkExposure(snap.Cluster, &applied); opened.Blocks() && len(record) > 0 {
+		return opened
+	}
+
 	previous := usersByName(&applied)
 	for _, server := range snap.Known().Existing() {
 		if server.ConfigMap == nil {
