@@ -33,7 +33,7 @@ func renamesOf(applied, wanted *v1beta1.StaticAuth) renames {
 
 		for _, next := range wanted.Accounts {
 			_, existed := before[next.Name]
-			if !existed && next.Name != system && userNames(next).Equal(userNames(old)) {
+			if !existed && next.Name != system && identities(next).Equal(identities(old)) {
 				found[next.Name] = old.Name
 			}
 		}
@@ -41,8 +41,19 @@ func renamesOf(applied, wanted *v1beta1.StaticAuth) renames {
 	return found
 }
 
-func userNames(account v1beta1.StaticAccount) sets.Set[string] {
-	return sets.New(lists.Map(account.Users, func(user v1beta1.StaticUser) string { return user.Name })...)
+// An identity is a user with its login. The name alone is not enough: a team that replaces another can reuse its user
+// names, and must not be admitted to its account.
+type identity struct {
+	name, certificate string
+	password, nkey    v1beta1.SecretKeyReference
+}
+
+func identities(account v1beta1.StaticAccount) sets.Set[identity] {
+	return sets.New(lists.Map(account.Users, func(user v1beta1.StaticUser) identity {
+		return identity{
+			name: user.Name, certificate: user.Certificate, password: user.PasswordSecretRef, nkey: user.NKeySecretRef,
+		}
+	})...)
 }
 
 // undo returns a copy of wanted in which the renamed accounts have their old names.

@@ -62,6 +62,21 @@ func TestRestriction(t *testing.T) {
 			blocked: `accounts: [{name: B}]`,
 			want:    `accounts: [{name: A, jetstream: {}, maxConnections: -1}]`,
 		},
+		"account replaced, with another password": {
+			applied: inA(byPassword),
+			blocked: `accounts: [{name: B, users: [{name: u, passwordSecretRef: {name: other, key: u}}]}]`,
+			want:    `accounts: [{name: A, maxConnections: -1}]`,
+		},
+		"account replaced, with another NKey": {
+			applied: inA(`{name: u, nkeySecretRef: {name: s, key: a}}`),
+			blocked: `accounts: [{name: B, users: [{name: u, nkeySecretRef: {name: s, key: b}}]}]`,
+			want:    `accounts: [{name: A, maxConnections: -1}]`,
+		},
+		"account replaced, with another certificate": {
+			applied: inA(byCertificate),
+			blocked: `accounts: [{name: B, users: [{name: c, certificate: CN=other}]}]`,
+			want:    `accounts: [{name: A, maxConnections: -1}]`,
+		},
 		"system account removed": {applied: onlySystem, blocked: inA(""), want: `accounts: [{name: $SYS}]`},
 		"anonymous user removed": {applied: global(guest), blocked: global(byCertificate), want: ""},
 		"anonymous gets password": {

@@ -228,6 +228,19 @@ func TestRenamedAccountKeepsItsClientsWithItsStreams(t *testing.T) {
 	}
 }
 
+func TestReplacedAccountIsNoRename(t *testing.T) {
+	env, snap := running(t, `{name: A, jetstream: {}, users: [`+byPassword+`]}`, "old")
+	snap.Cluster.Spec = specOf(t,
+		`accounts: [{name: B, jetstream: {}, users: [{name: u, passwordSecretRef: {name: s, key: new}}]}]`)
+
+	result, out := Run(t.Context(), env, snap)
+
+	if out.Stops() {
+		t.Errorf("the edit is blocked: %s", step.First(out.Waits...).Cause)
+	}
+	expect(t, "retention", result.Retention.Cause, "Account A stays with JetStream")
+}
+
 func TestAccountsOnRetainedPVCs(t *testing.T) {
 	for name, c := range map[string]struct{ auth, history, want string }{
 		"kept": {auth: `accounts: [{name: A, jetstream: {}}]`, history: `{"accounts": ["A"]}`, want: ""},
