@@ -114,7 +114,7 @@ func TestRolloutAndEvictionsWaitForMessagesThatNeverExpire(t *testing.T) {
 	l.Eventually(l.waitMessage).Should(gomega.And(
 		gomega.ContainSubstring("For stream $G/origin, set subjectDeleteMarkerTTL"),
 		gomega.ContainSubstring("For stream $G/mirror, remove maxAge")))
-	l.Expect(l.waitMessage()).NotTo(gomega.ContainSubstring("expired"))
+	l.Expect(l.waitMessage()).NotTo(gomega.ContainSubstring("$G/expired"))
 	l.Expect(l.evictionLimit()).To(gomega.BeZero())
 	l.expectPlugin(l.checkNodeOf("demo-0"), `^exit 2: .* Loses data, because a restart of demo-0 would delete`)
 

@@ -196,6 +196,7 @@ type StreamConfig struct {
 	Sources        []struct{}    `json:"sources,omitempty"`
 	MarkerTTL      time.Duration `json:"subject_delete_marker_ttl,omitempty"`
 	AllowSchedules bool          `json:"allow_msg_schedules,omitempty"`
+	AllowCounter   bool          `json:"allow_msg_counter,omitempty"`
 	ConsumerLimits struct {
 		MaxAckPending int `json:"max_ack_pending,omitempty"`
 	} `json:"consumer_limits,omitzero"`

@@ -129,7 +129,7 @@ func describe(servers []string, hazards []settled.Hazard) wait.Wait {
 func effectOf(h settled.Hazard) string {
 	switch h.Defect {
 	case settled.RefusesStream:
-		return "not load stream " + h.Name + ", which is sealed and allows message schedules"
+		return "not load stream " + h.Name + ", whose settings NATS accepts only while it runs"
 	case settled.RefusesConsumers:
 		return "not load consumer " + msgfmt.Names(h.Stream.InvalidConsumers) + " of stream " + h.Name
 	default:
@@ -140,13 +140,14 @@ func effectOf(h settled.Hazard) string {
 func remedyFor(h settled.Hazard) string {
 	switch {
 	case h.Defect == settled.RefusesStream:
-		return "copy the messages that you need to another stream, and delete the sealed one"
+		return "copy the messages that you need to another stream, and delete this one"
 	case h.Defect == settled.RefusesConsumers:
 		return "set consumerLimits.maxAckPending to 0, because it is invalid for a push consumer with ackPolicy None"
 	case h.Stream.CanHaveMarkers:
 		return "set subjectDeleteMarkerTTL, for example to 1s, which also allows rollups"
 	default:
-		return "remove maxAge by setting it to 0s"
+		return "remove maxAge by setting it to 0s. If it has no such messages, edit its description instead, which " +
+			"makes the servers remove the expired ones"
 	}
 }
 
@@ -154,7 +155,7 @@ func lossOf(hazards []settled.Hazard) (lost loss.Loss) {
 	for _, h := range hazards {
 		switch h.Defect {
 		case settled.RefusesStream:
-			lost = append(lost, loss.Whole("sealed stream", h.Name))
+			lost = append(lost, loss.Whole("stream", h.Name))
 		case settled.RefusesConsumers:
 			for _, consumer := range h.Stream.InvalidConsumers {
 				lost = append(lost, loss.Whole("consumer", h.Name+"/"+consumer))

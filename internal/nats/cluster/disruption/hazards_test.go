@@ -69,7 +69,7 @@ func TestConsentCoversOnlyItsStreamAndCause(t *testing.T) {
 		blocks bool
 		lost   string
 	}{
-		"A/S:sealed,B/S:max-age":        {blocks: true},
+		"A/S:settings,B/S:max-age":      {blocks: true},
 		"A/S:max-age":                   {blocks: true, lost: first},
 		"A/mirror:max-age, A/S:max-age": {lost: both},
 	} {

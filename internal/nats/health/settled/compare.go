@@ -177,7 +177,7 @@ func (v *Verdict) compareGroup(g merged, tolerance replicas.Tolerance) replicas.
 
 		if h.Contents != nil {
 			group.Replicas[i].Contents = *h.Contents
-			group.Replicas[i].Overdue = h.Contents.Overdue && !v.mirrorsPlainStream(g.Group, h.name)
+			group.Replicas[i].Overdue = v.keepsLastingMessage(g, h)
 		}
 		if !g.Moving && !slices.Contains(v.Down, h.name) {
 			group.Replicas[i].State = v.stateOf(g, h, group.Leader)

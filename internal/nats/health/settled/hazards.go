@@ -28,9 +28,9 @@ const (
 	// AppliesMaxAge means that the start deletes all messages beyond the age limit, also those with Nats-TTL: never. A
 	// longer TTL is not affected, because a running server applies the age limit to it too.
 	AppliesMaxAge Defect = "max-age"
-	// RefusesStream means that a sealed stream allows schedules, which is invalid with the discard policy of a seal.
-	// Only a standalone server accepts that seal.
-	RefusesStream Defect = "sealed"
+	// RefusesStream means that the server has derived a setting which is invalid with another. Schedules and counters
+	// forbid the discard policy of a seal, and counters forbid the TTLs of subject delete markers.
+	RefusesStream Defect = "settings"
 	// RefusesConsumers means that push consumers without acknowledgements inherit a limit that is invalid for them.
 	RefusesConsumers Defect = "consumers"
 )
@@ -65,7 +65,7 @@ func startSettings(stream monitorapi.Stream) StartSettings {
 		ExpiresAtStart: config.MaxAge > 0 && config.MarkerTTL == 0 && config.Storage != "memory",
 		CanHaveMarkers: config.AllowMsgTTL && !isMirror && !config.DenyPurge,
 		CanStoreTTLs:   config.AllowMsgTTL || isMirror || len(config.Sources) > 0,
-		IsInvalid:      config.Sealed && config.AllowSchedules,
+		IsInvalid:      isInvalid(config),
 	}
 	if config.Mirror.External == nil {
 		settings.Origin = config.Mirror.Name
@@ -82,6 +82,13 @@ func startSettings(stream monitorapi.Stream) StartSettings {
 	return settings
 }
 
+func isInvalid(config *monitorapi.StreamConfig) bool {
+	if config.AllowCounter {
+		return config.Sealed || config.MarkerTTL > 0
+	}
+	return config.Sealed && config.AllowSchedules
+}
+
 // isOverdue reports whether the server has had the time to remove the stream's first message for its age, and has not.
 func (a *Answer) isOverdue(stream monitorapi.Stream) bool {
 	state := stream.State
@@ -94,19 +101,45 @@ func (a *Answer) isOverdue(stream monitorapi.Stream) bool {
 	return min(pastLimit, now.Sub(stream.Created), a.Uptime) > expiryTime
 }
 
-// mirrorsPlainStream reports whether the stream mirrors one that has no messages with a TTL. A mirror keeps the times
-// of its messages, and can keep the expired ones that it copies for the length of its own age limit.
-func (v *Verdict) mirrorsPlainStream(id Group, server string) bool {
-	find := func(facts ServerFacts, name string) *StoredStream {
-		return lists.Find(facts.Streams, func(s StoredStream) bool { return s.Account == id.Account && s.Name == name })
+// keepsLastingMessage reports whether the replica has an overdue message, and only its TTL can explain that.
+func (v *Verdict) keepsLastingMessage(g merged, h holder) bool {
+	if !h.Contents.Overdue {
+		return false
+	}
+	stream := v.Servers[h.name].stream(g.Group.Account, g.Group.Stream)
+	if v.mirrorsPlainStream(stream) {
+		return false
 	}
 
-	mirror := find(v.Servers[server], id.Stream)
-	if mirror == nil || mirror.Origin == "" {
+	canExpire := func(r holder) bool { return r.Contents != nil && !v.Servers[r.name].Health.WriteFailed }
+	witnesses := lists.Filter(g.holders, canExpire)
+	switch {
+	case len(witnesses) == 0:
+		return stream.CanStoreTTLs
+	case !canExpire(h): // a store removes nothing after a write error
+		return slices.ContainsFunc(witnesses, func(r holder) bool { return r.Contents.Overdue })
+	}
+
+	// A replica that catches up can set its timer too late. Only a start removes a lasting message from the others.
+	return !slices.ContainsFunc(witnesses, func(r holder) bool {
+		hasRemoved := !r.Contents.Overdue && r.Contents.First.Min > h.Contents.First.Max
+		return hasRemoved && v.Servers[r.name].Uptime > h.Contents.Age
+	})
+}
+
+// stream returns the server's replica of a stream, or the zero value.
+func (f ServerFacts) stream(account, name string) StoredStream {
+	return lists.FirstOrZero(f.Streams, func(s StoredStream) bool { return s.Account == account && s.Name == name })
+}
+
+// mirrorsPlainStream reports whether the stream mirrors one that has no messages with a TTL. A mirror keeps the times
+// of its messages, and can keep the expired ones that it copies for the length of its own age limit.
+func (v *Verdict) mirrorsPlainStream(mirror StoredStream) bool {
+	if mirror.Origin == "" {
 		return false
 	}
 	for _, facts := range v.Servers {
-		if origin := find(facts, mirror.Origin); origin != nil {
+		if origin := facts.stream(mirror.Account, mirror.Origin); origin.Name != "" {
 			return !origin.CanStoreTTLs
 		}
 	}

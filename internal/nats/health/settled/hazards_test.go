@@ -70,6 +70,14 @@ func TestHazardsRestOnEvidence(t *testing.T) {
 			s.Config.Mirror.External = &struct{}{}
 		}},
 		"sealed with schedules": {change: seal, want: []Defect{RefusesStream}},
+		"a counter":             {change: func(s *stream) { s.Config = &monitorapi.StreamConfig{AllowCounter: true} }},
+		"a sealed counter": {want: []Defect{RefusesStream}, change: func(s *stream) {
+			s.Config = &monitorapi.StreamConfig{AllowCounter: true, Sealed: true}
+		}},
+		"a counter with markers": {want: []Defect{RefusesStream}, change: func(s *stream) {
+			s.Config.AllowCounter = true
+			s.Config.MarkerTTL = time.Second
+		}},
 		"sealed and volatile": {change: func(s *stream) {
 			seal(s)
 			s.Config.Storage = "memory"
@@ -95,6 +103,47 @@ func TestHazardsRestOnEvidence(t *testing.T) {
 		got := lists.Map(verdict.Hazards("a"), func(h Hazard) Defect { return h.Defect })
 		if !slices.Equal(got, tc.want) {
 			t.Errorf("%s: got %v, want %v", name, got, tc.want)
+		}
+	}
+}
+
+func TestReplicaThatFailsToExpireIsNoHazard(t *testing.T) {
+	// A peer has run for uptime, and has removed the overdue messages unless it keeps them.
+	type peer struct {
+		uptime time.Duration
+		keeps  bool
+	}
+	for name, tc := range map[string]struct {
+		writeFailed, allowsTTL, want bool
+		peer                         *peer
+	}{
+		"a full disk":                          {writeFailed: true},
+		"a full disk, and TTLs":                {writeFailed: true, allowsTTL: true, want: true},
+		"a full disk, and a peer without them": {writeFailed: true, allowsTTL: true, peer: &peer{uptime: time.Second}},
+		"a full disk, and a peer with them":    {writeFailed: true, peer: &peer{uptime: time.Hour, keeps: true}, want: true},
+		"a late timer":                         {allowsTTL: true, peer: &peer{uptime: time.Hour}},
+		"a peer has lost them at its start":    {allowsTTL: true, peer: &peer{uptime: 30 * time.Second}, want: true},
+	} {
+		stream := outliving()
+		stream.Config.AllowMsgTTL = tc.allowsTTL
+		observed := reading(stream)
+		own, _ := observed.Servers[0].Answer.Get()
+		own.Health.WriteFailed = tc.writeFailed
+		observed.Servers[0].Answer = fact.Known(own)
+
+		if tc.peer != nil {
+			if !tc.peer.keeps {
+				stream.State = monitorapi.StreamState{FirstSeq: 11, LastSeq: 10}
+			}
+			other, _ := reading(stream).Servers[0].Answer.Get()
+			other.Uptime = tc.peer.uptime
+			observed.Servers = append(observed.Servers, Server{Name: "b", Answer: fact.Known(other)})
+		}
+
+		verdict := Judge(observed.Merge(observed))
+
+		if got := len(verdict.Hazards("a")) > 0; got != tc.want {
+			t.Errorf("%s: got %t, want %t", name, got, tc.want)
 		}
 	}
 }

@@ -34,5 +34,5 @@ func TestRenewedCertificateWaitsForTheLossOfAStart(t *testing.T) {
 	plan := s.decide()
 
 	g.Expect(plan.next).To(gomega.BeEmpty())
-	g.Expect(plan.Waits).To(gomega.ConsistOf(gomega.HaveField("Cause", gomega.ContainSubstring("is sealed"))))
+	g.Expect(plan.Waits).To(gomega.ConsistOf(gomega.HaveField("Cause", gomega.ContainSubstring("not load stream"))))
 }
