@@ -72,7 +72,13 @@ func (r *restore) isSuperseded(ctx context.Context) bool {
 	var list v1alpha1.HoldfastRestoreList
 	// Without the list, the failure stays reported.
 	_ = r.Client.List(ctx, &list, client.InNamespace(r.object.Namespace), client.UnsafeDisableDeepCopy)
+	// A restore that could not choose its copies or objects has changed nothing, and its correction selects others.
+	undecided := []string{v1alpha1.ReasonNothingSelected, v1alpha1.ReasonRunAmbiguous}
+	wasUndecided := r.Status.Phase == v1alpha1.PhaseFailed && slices.Contains(undecided, r.Status.Failure.Reason)
 	targets := func(spec v1alpha1.HoldfastRestoreSpec) string {
+		if wasUndecided {
+			spec.Garage = lists.Map(spec.Garage, wholeBuckets)
+		}
 		return digest.Of([]any{spec.ScheduleName, spec.Path, spec.NATS, spec.Garage})
 	}
 	return slices.ContainsFunc(list.Items, func(other v1alpha1.HoldfastRestore) bool {
