@@ -1,8 +1,10 @@
 package buckets
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"net/http"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/overwrite"
@@ -27,6 +29,10 @@ func (r *Restore) restoreIfMissing(ctx context.Context, object task.Object, exis
 	}
 	if err == nil {
 		err = r.upload(ctx, object, r.checkAbsent)
+	}
+	// When a client writes the key, Garage forgets the restore's upload in parts, and refuses the remaining ones.
+	if failure.Status(err) == http.StatusNotFound {
+		err = cmp.Or(r.checkAbsent(ctx, object), err)
 	}
 	if errors.Is(err, errExists) {
 		return false, nil

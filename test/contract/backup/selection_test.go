@@ -140,6 +140,24 @@ func TestOnlyMissingKeepsWhatAClientDoesDuringTheRestore(t *testing.T) {
 	expectEqual(t, "content", string(source.get("key")), "written after the upload")
 }
 
+func TestOnlyMissingYieldsToAClientDuringAnUploadInParts(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source := g.bucket("source")
+	source.put("video", string(random(9<<20)))
+	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
+	s.expectVerifiedBackup(t, 1)
+	source.remove("video")
+
+	var result task.Result
+	g.at(http.MethodPut, "/source/video", func() { source.put("video", "newer") }, func() {
+		result = expectSuccess(t, s.restoreMissing(1, source, exactKeys("video")))
+	})
+
+	expectEqual(t, "results", result.ObjectResults, task.ObjectResults{Kept: 1})
+	expectEqual(t, "content", string(source.get("video")), "newer")
+}
+
 func TestOnlyMissingKeepsAnObjectWithAClientsKey(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()
