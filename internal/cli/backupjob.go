@@ -135,6 +135,6 @@ func (a *app) tryUnblock(ctx context.Context, j backupJob) error {
 	if restore, isRestore := j.object.(*v1alpha1.HoldfastRestore); isRestore && restore.Spec.DryRun {
 		return blocked // it changes nothing, and a listing withdraws it
 	}
-	return fmt.Errorf("%w The %s is not cancelled: it continues by itself once the cause is fixed, so do not start "+
-		"another. To cancel it, run: %s", blocked, j.kind, wait.Quote(wait.Kubectl("delete", j.object)))
+	return fmt.Errorf("%w The %s is not cancelled: it continues by itself once the cause is fixed. If you start "+
+		"another instead, first cancel this one: %s", blocked, j.kind, wait.Quote(wait.Kubectl("delete", j.object)))
 }
