@@ -95,7 +95,7 @@ controller:
     unsafeAllowDisabled: false
     # How long a standby waits before replacing an unresponsive leader. Must exceed renewDeadline.
     leaseDuration: 15s
-    # How long the leader tries to renew its Lease before exiting. Must exceed 1.2 times retryPeriod.
+    # How long the leader tries to renew its Lease before pausing. Must exceed 1.2 times retryPeriod.
     renewDeadline: 10s
     # Time between attempts to acquire or renew the Lease.
     retryPeriod: 2s

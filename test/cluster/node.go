@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -63,6 +64,11 @@ func (c *Cluster) FlushVolumes(nodes ...string) error {
 // StartNode boots a stopped or killed node with its existing disk. It does not wait for the node to be Ready.
 func (c *Cluster) StartNode(ctx context.Context, node string) error {
 	return c.callHub(ctx, "Boot", node, &initd.None{})
+}
+
+// SignalAPIServer sends a signal to the cluster's kube-apiserver, which is started again if it exits.
+func (c *Cluster) SignalAPIServer(ctx context.Context, signal syscall.Signal) error {
+	return c.callHub(ctx, "Signal", initd.SignalRequest{Process: "kube-apiserver", Signal: signal}, &initd.None{})
 }
 
 // CutNode drops a node's traffic while its processes keep running. It replaces any earlier cut, and lasts until

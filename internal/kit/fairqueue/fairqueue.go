@@ -15,6 +15,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/leader"
 )
 
 const (
@@ -107,7 +109,7 @@ func ByNamespace(options controller.Options) *Queue[reconcile.Request] {
 
 // Complete builds the queue's controller, in place of b.Complete. It can be called once.
 func (q *Queue[T]) Complete(b *builder.TypedBuilder[T], r reconcile.TypedReconciler[T]) error {
-	return b.WithOptions(q.controllerOptions()).Complete(r)
+	return b.WithOptions(q.controllerOptions()).Complete(leader.Only(r))
 }
 
 // controllerOptions returns the options of a controller that uses the queue, and has the workers for all its reserves.

@@ -24,11 +24,16 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/leader"
 )
 
 const (
 	// reconcileTimeout cancels a reconcile that is stuck on an unresponsive server.
 	reconcileTimeout = time.Minute
+	// cacheSyncTimeout outlasts an outage of the API server that begins while the caches fill. The replica is not ready
+	// until they have synced.
+	cacheSyncTimeout = 24 * time.Hour
 	// crdAttempts is the number of seconds for which a missing CRD delays the start, before it is an error.
 	crdAttempts = 25
 
@@ -56,9 +61,14 @@ func New(cluster *rest.Config, o Options) (manager.Manager, error) {
 		return nil, err
 	}
 
-	settings, err := o.settings(cluster)
+	settings, err := o.settings()
 	if err != nil {
 		return nil, err
+	}
+
+	tenure := leader.NewTenure()
+	if o.LeaderElection {
+		settings.BaseContext = tenure.Context
 	}
 
 	// Helm creates the CRDs together with the Deployment, so the API server may not serve them yet.
@@ -77,10 +87,20 @@ func New(cluster *rest.Config, o Options) (manager.Manager, error) {
 	namespacesErr := m.Add(namespaces)
 	livenessErr := m.AddHealthzCheck("alive", healthz.Ping)
 	readinessErr := m.AddReadyzCheck("caches", synced.check)
-	return m, errors.Join(syncedErr, namespacesErr, livenessErr, readinessErr)
+	if err := errors.Join(syncedErr, namespacesErr, livenessErr, readinessErr); err != nil || !o.LeaderElection {
+		return m, err
+	}
+
+	return leader.Elect(m, tenure, leader.Options{
+		Namespace:     o.LeaderElectionNamespace,
+		Name:          o.LeaderElectionID,
+		LeaseDuration: cmp.Or(o.LeaseDuration, defaultLeaseDuration),
+		RenewDeadline: cmp.Or(o.RenewDeadline, defaultRenewDeadline),
+		RetryPeriod:   cmp.Or(o.RetryPeriod, defaultRetryPeriod),
+	})
 }
 
-func (o *Options) settings(cluster *rest.Config) (manager.Options, error) {
+func (o *Options) settings() (manager.Options, error) {
 	newCache, err := onlyKinds(o.Scheme, o.Cached)
 	if err != nil {
 		return manager.Options{}, err
@@ -91,9 +111,6 @@ func (o *Options) settings(cluster *rest.Config) (manager.Options, error) {
 		namespaces[namespace] = cache.Config{}
 	}
 
-	// Renewing the Lease must not queue behind the controller's own requests.
-	lease := rest.CopyConfig(cluster)
-	lease.RateLimiter = nil
 	return manager.Options{
 		Scheme:    o.Scheme,
 		Cache:     cache.Options{DefaultNamespaces: namespaces, ReaderFailOnMissingInformer: true},
@@ -111,19 +128,12 @@ func (o *Options) settings(cluster *rest.Config) (manager.Options, error) {
 			SecureServing:  true,
 			FilterProvider: newMetricsFilter,
 		},
-		HealthProbeBindAddress:        o.ProbeAddress,
-		LeaderElection:                o.LeaderElection,
-		LeaderElectionID:              o.LeaderElectionID,
-		LeaderElectionNamespace:       o.LeaderElectionNamespace,
-		LeaderElectionConfig:          lease,
-		LeaderElectionReleaseOnCancel: true,
-		LeaseDuration:                 new(cmp.Or(o.LeaseDuration, defaultLeaseDuration)),
-		RenewDeadline:                 new(cmp.Or(o.RenewDeadline, defaultRenewDeadline)),
-		RetryPeriod:                   new(cmp.Or(o.RetryPeriod, defaultRetryPeriod)),
+		HealthProbeBindAddress: o.ProbeAddress,
 		Controller: config.Controller{
 			RecoverPanic:          new(true),
 			EnableWarmup:          new(true),
 			ReconciliationTimeout: reconcileTimeout,
+			CacheSyncTimeout:      cacheSyncTimeout,
 		},
 	}, nil
 }

@@ -46,12 +46,17 @@ func (o *Options) dropDeniedNamespaces(cluster *rest.Config) (*namespaceAccess, 
 	a := &namespaceAccess{api: api.SelfSubjectAccessReviews(), probe: o.AccessProbe, denied: o.WatchNamespaces}
 
 	var allowed []string
+	var reviewErr error
 	// It uses ctx instead of the poll's context, so that the last review may outlast the poll.
 	reviewDenied := func(context.Context) (done bool, err error) {
 		var stillDenied []string
 		for _, namespace := range a.denied {
 			canList, err := a.canList(ctx, namespace)
-			if canList || err != nil { // after an error, let the cache sync decide
+			if isUnavailable(err) {
+				reviewErr = err
+				return true, nil
+			}
+			if canList || err != nil { // after another error, let the cache sync decide
 				allowed = append(allowed, namespace)
 			} else {
 				stillDenied = append(stillDenied, namespace)
@@ -61,10 +66,11 @@ func (o *Options) dropDeniedNamespaces(cluster *rest.Config) (*namespaceAccess, 
 		return len(a.denied) == 0, nil
 	}
 
-	err = wait.PollUntilContextTimeout(ctx, rbacPollInterval, rbacPropagationTimeout, true /* immediate */, reviewDenied)
+	// The poll fails only when its time is up, which leaves the denied namespaces in a.denied.
+	_ = wait.PollUntilContextTimeout(ctx, rbacPollInterval, rbacPropagationTimeout, true /* immediate */, reviewDenied)
 	switch {
-	case err != nil && !wait.Interrupted(err):
-		return nil, fmt.Errorf("checking RBAC permissions: %w", err)
+	case reviewErr != nil:
+		return nil, fmt.Errorf("checking RBAC permissions: %w", reviewErr)
 	case len(a.denied) == 0:
 		return a, nil
 	case len(allowed) == 0:

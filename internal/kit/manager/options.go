@@ -27,8 +27,8 @@ import (
 )
 
 const (
-	// The lease timings determine only how fast a standby becomes leader. Safety does not depend on them, because a
-	// stalled leader can outlast any lease (see docs/adr/0005-status-as-journal.md).
+	// The lease timings determine how fast a standby becomes leader, and when a leader pauses. Safety does not depend on
+	// them, because a request can arrive after any lease (see docs/adr/0005-status-as-journal.md).
 	defaultLeaseDuration = 15 * time.Second
 	defaultRenewDeadline = 10 * time.Second
 	defaultRetryPeriod   = 2 * time.Second
@@ -67,7 +67,7 @@ type Options struct {
 	LeaderElectionNamespace string
 	// LeaseDuration is how long a standby waits after the last renewal before it acquires the Lease.
 	LeaseDuration time.Duration
-	// RenewDeadline is how long the leader tries to renew the Lease before it exits.
+	// RenewDeadline is how long the leader tries to renew the Lease before it pauses.
 	RenewDeadline time.Duration
 	// RetryPeriod is the interval between attempts to acquire or renew the Lease.
 	RetryPeriod time.Duration
@@ -98,7 +98,7 @@ func (o *Options) Bind(flags *flag.FlagSet, leaseName string) {
 	flags.DurationVar(&o.LeaseDuration, "leader-elect-lease-duration", defaultLeaseDuration,
 		"how long a standby waits after the last Lease renewal before it becomes leader, in whole seconds")
 	flags.DurationVar(&o.RenewDeadline, "leader-elect-renew-deadline", defaultRenewDeadline,
-		"how long the leader tries to renew the Lease before it exits")
+		"how long the leader tries to renew the Lease before it pauses")
 	flags.DurationVar(&o.RetryPeriod, "leader-elect-retry-period", defaultRetryPeriod,
 		"interval between attempts to acquire or renew the Lease")
 	flags.IntVar(&o.MaxConcurrentReconciles, "max-concurrent-reconciles",

@@ -2,13 +2,18 @@ package manager
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
+	"syscall"
 
 	"sigs.k8s.io/controller-runtime/pkg/client/config"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/manager/signals"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/leader"
 )
 
 // Main calls run with the command-line arguments and a context that SIGTERM or SIGINT cancels. It exits with status 1
@@ -27,14 +32,29 @@ func Main(program string, run func(ctx context.Context, args []string) error) {
 		run = func(ctx context.Context, args []string) error { return Check(ctx, args[1]) }
 	}
 
-	if err := run(ctx, args); err != nil {
+	err := run(ctx, args)
+	if errors.Is(err, leader.ErrReplaced) && ctx.Err() == nil {
+		log.Log.Info("Another replica has become the leader. Starting again as a standby")
+		err = startAgain()
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, program+":", err)
 		os.Exit(1)
 	}
 }
 
+// startAgain replaces the process by a new one with the same arguments, and returns only if that fails. Unlike an exit,
+// this does not count as a crash of the container.
+func startAgain() error {
+	program, err := os.Executable()
+	if err == nil {
+		err = syscall.Exec(program, os.Args, os.Environ())
+	}
+	return fmt.Errorf("starting again as a standby: %w", err)
+}
+
 // Run creates a manager, calls setup and runs the manager until ctx is done. It finds the API server through the
-// kubeconfig or the in-cluster configuration.
+// kubeconfig or the in-cluster configuration, and waits until it is available.
 func Run(ctx context.Context, o Options, setup func(manager.Manager) error) error {
 	if err := o.Validate(); err != nil {
 		return err
@@ -46,7 +66,10 @@ func Run(ctx context.Context, o Options, setup func(manager.Manager) error) erro
 		return fmt.Errorf("finding the API server: %w", err)
 	}
 
-	mgr, err := New(cluster, o)
+	mgr, err := newWhenAvailable(ctx, cluster, o)
+	if errors.Is(err, context.Canceled) {
+		return nil // the process was asked to stop
+	}
 	if err != nil {
 		return err
 	}

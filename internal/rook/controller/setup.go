@@ -23,6 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/leader"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
@@ -103,7 +104,7 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options, 
 		Watches(&appsv1.Deployment{}, byNamespace, builder.WithPredicates(predicate.Funcs{UpdateFunc: requestChanged})).
 		Watches(&corev1.ConfigMap{}, byNamespace).
 		Watches(&corev1.Node{}, byNamespace).
-		Complete(r)
+		Complete(leader.Only[reconcile.Request](r))
 }
 
 // requestChanged ignores the controller's own status annotation, which changes throughout a drain.

@@ -1,7 +1,7 @@
 //go:build linux && e2e
 
-// Package nooperator_test tests that the servers return to service while every operator is stopped. It needs root and
-// HOLDFAST_FULL=1.
+// Package nooperator_test tests that the servers return to service while every operator is stopped, and that the
+// operators outlast a stopped API server. It needs root and HOLDFAST_FULL=1.
 package nooperator_test
 
 import (

@@ -113,10 +113,11 @@ spec:
             {{- with .webhook }}
             - {name: webhook, containerPort: {{ . }}}
             {{- end }}
+          # A controller that starts during an outage of the API server waits for it, and must not be restarted.
           startupProbe:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 1
-            failureThreshold: 60
+            failureThreshold: 86400
           readinessProbe:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 5

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/leader"
 )
 
 // Setup registers a controller that converts managedFields to v1beta2, which a conversion webhook may not do.
@@ -30,7 +31,7 @@ func Setup(mgr manager.Manager, options controller.Options) error {
 		Named("garagecluster-managedfields").
 		WithOptions(options).
 		For(&v1beta2.GarageCluster{}, builder.WithPredicates(predicate.NewPredicateFuncs(hasV1beta1Manager))).
-		Complete(reconcile.AsReconciler(api, migrator{api}))
+		Complete(leader.Only(reconcile.AsReconciler(api, migrator{api})))
 }
 
 type migrator struct{ api client.Client }

@@ -137,6 +137,17 @@ func (e *hubRPC) Run(p components.Process, _ *None) error {
 	return nil
 }
 
+// A SignalRequest names a process of the control plane and a signal.
+type SignalRequest struct {
+	Process string
+	Signal  syscall.Signal
+}
+
+// Signal sends a signal to a process of the control plane, which is started again if it exits.
+func (e *hubRPC) Signal(request SignalRequest, _ *None) error {
+	return e.h.signal(request.Process, request.Signal)
+}
+
 // Boot starts a node.
 func (e *hubRPC) Boot(name string, _ *None) error {
 	e.h.power.Lock()

@@ -165,6 +165,16 @@ func (s *supervisor) kill(p *process) {
 	}
 }
 
+func (s *supervisor) signal(name string, which syscall.Signal) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p := s.processes[name]
+	if p == nil || !p.alive() {
+		return fmt.Errorf("%s is not running", name)
+	}
+	return syscall.Kill(p.pid, which)
+}
+
 func (s *supervisor) forget(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/leader"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
@@ -63,11 +64,13 @@ func parentOfUnrevoked(record pendingrevocation.Credential) (id refs.ID) {
 func (t *unrevokedTracker) Start(ctx context.Context) error {
 	for {
 		if wasIdle := t.idle.Swap(true); !wasIdle {
-			remaining, err := t.sweepOnce(ctx)
+			var remaining int
+			var err error
+			completed := leader.Act(ctx, func(ctx context.Context) { remaining, err = t.sweepOnce(ctx) })
 			if err != nil && ctx.Err() == nil {
 				log.FromContext(ctx).Error(err, "Cannot review the records of unrevoked keys")
 			}
-			if remaining > 0 || err != nil {
+			if remaining > 0 || err != nil || !completed {
 				t.idle.Store(false)
 			}
 		}

@@ -1,0 +1,95 @@
+//go:build linux && e2e
+
+package nooperator_test
+
+import (
+	"fmt"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// rolloutTime bounds a rollout of both systems, and the return of the control plane before it.
+const rolloutTime = 10 * time.Minute
+
+// TestRolloutsOutlastAStoppedAPIServer stops the API server twice, each time in the middle of a rollout of both
+// systems. No operator restarts, the rollouts finish by themselves, and no acknowledged write is lost.
+func TestRolloutsOutlastAStoppedAPIServer(t *testing.T) {
+	tier.FullOnly(t)
+	test := (&framework.Shard{Name: "e2e-no-api-server", Bare: true}).Start(t, framework.GarageShortDelay())
+	f := &fixture{Test: garageenv.Wrap(test), WithT: gomega.NewWithT(t)}
+	f.SetDefaultEventuallyPollingInterval(time.Second)
+	f.Must(f.Use(f.Context(), f.System))
+	f.Must(f.Use(f.Context(), framework.NATS().WithoutExporter()))
+
+	f.ApplyManifest("garage.yaml", "$REPLICAS", "3", "$NETWORK", "{}")
+	messages := test.StartLoad(f.Create("nats.yaml"))
+	objects := f.StartLoad(f.Until(5*time.Minute, "ready", garageenv.Ready))
+	operators := f.operatorRestarts()
+
+	f.rollOutAround("frozen", 30*time.Second, syscall.SIGCONT)
+	f.Expect(f.operatorRestarts()).To(gomega.Equal(operators))
+
+	f.rollOutAround("restarted", 3*time.Minute, syscall.SIGKILL) // the cluster starts it again
+	f.Expect(f.operatorRestarts()).To(gomega.Equal(operators))
+
+	f.Must(messages.EndAfterMinimumWrites(f.Context()))
+	f.Must(objects.EndAfterMinimumWrites(f.Context()))
+	f.ExpectLoadIntact(messages)
+	f.ExpectLoadIntact(objects)
+}
+
+// operatorRestarts returns the restart count of each operator's Pod.
+func (f *fixture) operatorRestarts() map[types.UID]int32 {
+	restarts := map[types.UID]int32{}
+	for _, pod := range f.podsIn(framework.Namespace) {
+		for _, container := range pod.Status.ContainerStatuses {
+			restarts[pod.UID] += container.RestartCount
+		}
+	}
+	return restarts
+}
+
+// rollOutAround gives the servers of both systems a new annotation. During the rollouts, it freezes the API server for
+// the length of the outage, and then sends it the signal end.
+func (f *fixture) rollOutAround(revision string, outage time.Duration, end syscall.Signal) {
+	f.Helper()
+	const key = "example.com/revision"
+	annotations := fmt.Sprintf(`{%q:%q}`, key, revision)
+	patch := "patch -n " + f.Namespace + " --type=merge "
+	updated := func(label string) (count int) {
+		for _, pod := range f.podsIn(f.Namespace) {
+			if pod.Labels[label] != "" && pod.Annotations[key] == revision {
+				count++
+			}
+		}
+		return count
+	}
+
+	f.kubectl(patch + `garagecluster/garage -p {"spec":{"storage":{"podAnnotations":` + annotations + `}}}`)
+	f.kubectl(patch + `natscluster/demo -p {"spec":{"podTemplate":{"metadata":{"annotations":` + annotations + `}}}}`)
+	f.UntilMidStep(time.Minute, func(*natscluster.RolloutStatus) bool { return true })
+	f.Eventually(updated, 2*time.Minute).WithArguments(v1beta2.LabelNode).ShouldNot(gomega.BeZero())
+	f.Expect([]int{updated(v1beta2.LabelNode), updated(natscluster.LabelServer)}).
+		To(gomega.HaveEach(gomega.BeNumerically("<", 3)), "both rollouts must be under way")
+
+	f.Must(f.Cluster.SignalAPIServer(f.Context(), syscall.SIGSTOP))
+	<-time.After(outage)
+	f.Must(f.Cluster.SignalAPIServer(f.Context(), end))
+	f.Eventually(func() (string, error) { return f.Kubectl(f.Context(), "get", "--raw=/readyz") }, 2*time.Minute).
+		Should(gomega.HavePrefix("ok"))
+
+	f.Eventually(updated, rolloutTime).WithArguments(v1beta2.LabelNode).Should(gomega.Equal(3))
+	f.Eventually(updated, rolloutTime).WithArguments(natscluster.LabelServer).Should(gomega.Equal(3))
+	f.UpToDate(rolloutTime)
+	f.Until(rolloutTime, "ready", garageenv.Ready)
+}
