@@ -16,8 +16,10 @@ import (
 
 const (
 	pluginName = "kubectl-holdfast"
-	// completionName is the link through which kubectl completes the plugin's arguments.
+	// completionName is the program through which kubectl completes the plugin's arguments.
 	completionName = "kubectl_complete-holdfast"
+	// completionScript is that program in an archive. krew refuses an archive that contains a link.
+	completionScript = "#!/bin/sh\nexec " + pluginName + " __complete \"$@\"\n"
 )
 
 // installPlugin builds the kubectl plugin into a directory.
@@ -31,6 +33,10 @@ func installPlugin(ctx context.Context, r *repo, args []string) error {
 	if err := r.buildPlugin(ctx, *dir, strings.TrimPrefix(*version, "v")); err != nil {
 		return err
 	}
+	if err := os.Symlink(pluginName, filepath.Join(*dir, completionName)); err != nil && !errors.Is(err, os.ErrExist) {
+		return err
+	}
+
 	r.printf("Installed %s", filepath.Join(*dir, pluginName))
 	if !slices.Contains(filepath.SplitList(os.Getenv("PATH")), *dir) {
 		r.printf(`kubectl finds it after: export PATH="$PATH:%s"`, *dir)
@@ -38,19 +44,22 @@ func installPlugin(ctx context.Context, r *repo, args []string) error {
 	return nil
 }
 
-// buildPlugin writes the plugin and its completion link to dir. env is added to the compiler's environment.
+// buildPlugin writes the plugin to dir. env is added to the compiler's environment.
 func (r *repo) buildPlugin(ctx context.Context, dir, version string, env ...string) error {
 	cmd := exec.CommandContext(ctx, "go", "build", "-o", filepath.Join(dir, pluginName),
 		"-ldflags=-s -w -X "+rootModule+"/internal/kit/manager.version="+version, "./cmd/"+pluginName)
 	cmd.Dir = r.path()
 	cmd.Env = append(cmd.Environ(), env...)
-	if _, err := stdoutOf(cmd); err != nil {
+	_, err := stdoutOf(cmd)
+	return err
+}
+
+// archivePlugin packs the plugin in the directory staged, with its completion script and the license.
+func (r *repo) archivePlugin(ctx context.Context, staged, archive string) error {
+	if err := os.WriteFile(filepath.Join(staged, completionName), []byte(completionScript), 0o755); err != nil {
 		return err
 	}
-	if err := os.Symlink(pluginName, filepath.Join(dir, completionName)); !errors.Is(err, os.ErrExist) {
-		return err
-	}
-	return nil
+	return r.run(ctx, ".", "tar", "-czf", archive, "LICENSE", "-C", staged, pluginName, completionName)
 }
 
 // packagePlugin writes one archive per platform to dir, and their krew manifest. platforms is comma-separated, and
@@ -72,7 +81,7 @@ func (r *repo) packagePlugin(ctx context.Context, dir, version, platforms, repos
 			return err
 		}
 		archive := filepath.Join(dir, pluginArchiveName(version, platform))
-		if err := r.run(ctx, ".", "tar", "-czf", archive, "LICENSE", "-C", staged, pluginName, completionName); err != nil {
+		if err := r.archivePlugin(ctx, staged, archive); err != nil {
 			return err
 		}
 		r.printf("Wrote %s", archive)
