@@ -37,11 +37,6 @@ webhooks:
         operations: [CREATE, UPDATE]
         resources: [{{ $kind }}s]
         scope: Namespaced
-    {{- with $.Values.watchNamespaces }}
-    namespaceSelector:
-      matchExpressions:
-        - {key: kubernetes.io/metadata.name, operator: In, values: {{ toJson . }}}
-    {{- end }}
     {{- if semverCompare ">=1.28-0" $.Capabilities.KubeVersion.Version }}
     # Otherwise an unreachable webhook would delay each of the operator's own writes.
     matchConditions:
@@ -49,6 +44,15 @@ webhooks:
         expression: >-
           request.userInfo.username !=
           'system:serviceaccount:{{ $.Release.Namespace }}:{{ include "holdfast.name" $operator }}'
+      {{- with $.Values.watchNamespaces }}
+      # AKS rewrites a namespaceSelector and becomes its field manager, with which the next upgrade would conflict.
+      - name: in-a-watched-namespace
+        expression: {{ printf "request.namespace in %s" (toJson .) | quote }}
+      {{- end }}
+    {{- else if $.Values.watchNamespaces }}
+    namespaceSelector:
+      matchExpressions:
+        - {key: kubernetes.io/metadata.name, operator: In, values: {{ toJson $.Values.watchNamespaces }}}
     {{- end }}
   {{- end }}
   {{- if $v1beta1 }}

@@ -132,3 +132,34 @@ func TestGarageWebhookServesAnIssuedCertificate(t *testing.T) {
 	in.Must(in.env.Client.Create(t.Context(), secret))
 	in.Eventually(func() error { return in.dryRun(in.garageCluster("x", typo)) }).Should(rejectedWith("unknown field"))
 }
+
+// AKS adds its own terms to the namespaceSelector of every webhook, and so becomes the manager of that field.
+func TestUpgradeAfterThePlatformEditedTheNamespaceSelector(t *testing.T) {
+	watched := env.Start(t).Namespace(t)
+	in := newInstallation(t, garageChart(), watched)
+	api := in.env.Client
+	rendered := in.rendered(t, watched, map[string]any{"watchNamespaces": []any{watched}})
+	i := slices.IndexFunc(rendered, func(object *unstructured.Unstructured) bool {
+		return object.GetKind() == "ValidatingWebhookConfiguration"
+	})
+	desired := rendered[i]
+	desired.SetName(watched)
+	upgrade := func() error {
+		manifest := client.ApplyConfigurationFromUnstructured(desired.DeepCopy())
+		return api.Apply(t.Context(), manifest, client.FieldOwner("helm"))
+	}
+	in.Must(upgrade())
+	live := &admissionv1.ValidatingWebhookConfiguration{}
+	in.Must(api.Get(t.Context(), client.ObjectKeyFromObject(desired), live))
+	in.Cleanup(func() { in.Must(api.Delete(context.Background(), live)) })
+
+	for _, hook := range live.Webhooks {
+		hook.NamespaceSelector.MatchExpressions = append(hook.NamespaceSelector.MatchExpressions,
+			metav1.LabelSelectorRequirement{Key: "control-plane", Operator: metav1.LabelSelectorOpDoesNotExist})
+	}
+	in.Must(api.Update(t.Context(), live, client.FieldOwner("admissionsenforcer")))
+
+	in.Expect(upgrade()).To(gomega.Succeed())
+	in.Expect(live.Webhooks[0].MatchConditions).To(gomega.ContainElement(
+		gomega.HaveField("Expression", `request.namespace in ["`+watched+`"]`)))
+}
