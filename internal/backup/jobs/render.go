@@ -35,6 +35,13 @@ const (
 	defaultWorkers = 4
 )
 
+// keepNode asks Karpenter and Cluster Autoscaler not to evict a Pod in order to remove its Node. An eviction counts as
+// a failed attempt. The Job's deadline bounds how long the Node is kept.
+var keepNode = map[string]string{
+	"karpenter.sh/do-not-disrupt":                    "true",
+	"cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
+}
+
 // Timeout returns how long a Job may take.
 func Timeout(template v1alpha1.JobTemplate) time.Duration {
 	return template.Timeout.Or(defaultTimeout)
@@ -123,7 +130,8 @@ func (r Runner) render(spec Spec) *batchv1.Job {
 	return &batchv1.Job{ObjectMeta: metadata, Spec: batchv1.JobSpec{
 		BackoffLimit: new(int32(0)), ActiveDeadlineSeconds: new(int64(Timeout(template).Seconds())),
 		Template: corev1.PodTemplateSpec{Spec: pod, ObjectMeta: metav1.ObjectMeta{
-			Labels: podspec.Overlay(template.PodLabels, metadata.Labels), Annotations: template.PodAnnotations,
+			Labels:      podspec.Overlay(template.PodLabels, metadata.Labels),
+			Annotations: podspec.Overlay(keepNode, template.PodAnnotations),
 		}},
 	}}
 }

@@ -25,3 +25,19 @@ func TestJobGetsThePodDefaults(t *testing.T) {
 	g.Expect(pod.ImagePullSecrets).To(gomega.Equal([]corev1.LocalObjectReference{{Name: "own"}, {Name: "shared"}}))
 	g.Expect(pod.SecurityContext.RunAsUser).To(gomega.BeNil())
 }
+
+func TestAutoscalersKeepTheNodeOfAJobUnlessTheUserObjects(t *testing.T) {
+	g := gomega.NewWithT(t)
+	backup := &v1alpha1.HoldfastBackup{}
+	var r Runner
+	r.Owner = backup
+	r.Status = &backup.Status.OperationStatus
+
+	g.Expect(r.render(Spec{}).Spec.Template.Annotations).To(gomega.Equal(map[string]string{
+		"karpenter.sh/do-not-disrupt": "true", "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
+	}))
+
+	template := v1alpha1.JobTemplate{PodAnnotations: map[string]string{"karpenter.sh/do-not-disrupt": "false"}}
+	g.Expect(r.render(Spec{Template: template}).Spec.Template.Annotations).
+		To(gomega.HaveKeyWithValue("karpenter.sh/do-not-disrupt", "false"))
+}
