@@ -53,7 +53,7 @@ func (c Client) query(ctx context.Context, into any, args ...string) error {
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(out, into); err != nil {
+	if err := json.Unmarshal(quoteNonFinite(out), into); err != nil {
 		return fmt.Errorf("parsing the output of ceph %s: %w", strings.Join(args, " "), err)
 	}
 	return nil
@@ -197,6 +197,8 @@ type Metadata struct {
 	// DeviceIDs and DevicePaths are comma-separated lists of name=value.
 	DeviceIDs   string `json:"device_ids"`
 	DevicePaths string `json:"device_paths"`
+	// Version is the version of Ceph that the OSD ran, such as "19.2.3".
+	Version string `json:"ceph_version_short"`
 }
 
 // DiskID returns the data disk's VENDOR_MODEL_SERIAL, or "" if Ceph does not know it.

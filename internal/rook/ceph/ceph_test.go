@@ -38,7 +38,7 @@ func TestParsesRecordedOutput(t *testing.T) {
 	g.Expect(recorded("osd-df").Usage(ctx, 1)).To(
 		gomega.Equal(ceph.Usage{ID: 1, Class: "hdd", Weight: 0.005889892578125, PGs: 6, Reweight: 1}))
 	g.Expect(recorded("osd-metadata").Metadata(ctx, 1)).To(
-		gomega.Equal(ceph.Metadata{ID: 1, Hostname: "node-0",
+		gomega.Equal(ceph.Metadata{ID: 1, Hostname: "node-0", Version: "18.2.7",
 			Disk: "loop1", DataPath: "/dev/loop1", Bytes: 6 << 30, Rotational: 1}))
 }
 
@@ -93,4 +93,24 @@ func TestIncompletePlacementIsAnError(t *testing.T) {
 			t.Errorf("an empty answer to %q was accepted", command)
 		}
 	}
+}
+
+func TestNumbersThatAreNotFiniteMatterOnlyWhereTheyAreRead(t *testing.T) {
+	g := gomega.NewWithT(t)
+	dump, err := cephfake.Recording("osd-dump")
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	want, err := recorded("osd-dump").OSDMap(t.Context())
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	scores := regexp.MustCompile(`("score_\w+":)[\d.]+`)
+	g.Expect(scores.Match(dump)).To(gomega.BeTrue())
+
+	for _, number := range []string{"inf", "-inf", "nan", "-nan", "Infinity", "NaN"} {
+		output := scores.ReplaceAllString(string(dump), "${1}"+number)
+		g.Expect(printing(output).OSDMap(t.Context())).To(gomega.Equal(want), number)
+	}
+
+	g.Expect(printing(`{"nodes":[{"id":1,"device_class":"\":inf,","var":-nan}]}`).Usage(t.Context(), 1)).
+		To(gomega.HaveField("Class", `":inf,`))
+	_, err = printing(`{"nodes":[{"id":1,"crush_weight":nan}]}`).Usage(t.Context(), 1)
+	g.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("crush_weight")))
 }

@@ -1,6 +1,7 @@
 package replace
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -164,6 +165,14 @@ func Inspect(record Record, osd rookapi.OSD, h Hardware) (Record, string) {
 		return record, sharedDiskRejection(sharers)
 	}
 	if problem := h.whyUnsupported(record); problem != "" {
+		return record, problem + manualProcedure
+	}
+	if record.Layout.LVM || h.Resumed { // a replacement that has begun must resume, if only to be cancelled
+		return record, ""
+	}
+
+	// The metadata of a dead OSD can be older than the image, which prepares the new disk.
+	if problem := whyRawIDIsLost(cmp.Or(osd.CephVersion, h.Metadata.Version)); problem != "" {
 		return record, problem + manualProcedure
 	}
 	return record, ""

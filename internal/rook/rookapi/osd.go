@@ -59,6 +59,7 @@ const (
 	LabelOSD            = "ceph-osd-id"
 	LabelPVC            = "ceph.rook.io/pvc"
 	LabelVersion        = "rook-version"
+	LabelCephVersion    = "ceph-version"
 	LabelDoNotReconcile = "ceph.rook.io/do-not-reconcile"
 )
 
@@ -197,6 +198,8 @@ type OSD struct {
 	Encrypted, OnPVC bool
 	// Rewritable is true if SetDisk knows where the Pod template refers to the disk.
 	Rewritable bool
+	// CephVersion is the version of Ceph in the Deployment's image, such as "19.2.3-0", or "".
+	CephVersion string
 }
 
 // Describe summarizes the Deployment, which may be nil.
@@ -222,6 +225,7 @@ func Describe(d *appsv1.Deployment) OSD {
 		UUID:         uuid,
 		Mode:         envOf(daemon, envMode),
 		Encrypted:    d.Labels["encrypted"] == "true",
+		CephVersion:  d.Labels[LabelCephVersion],
 		OnPVC:        metav1.HasLabel(d.ObjectMeta, LabelPVC),
 		Rewritable:   uuid != "" && hasDataDir && envOf(daemon, envBlockPath) != "",
 
