@@ -495,6 +495,14 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: atomic
+                      requestTimeout:
+                        description: |-
+                          requestTimeout is how long a Gateway lets one request take, such as 1h, or 0s for no limit. Not every Gateway
+                          supports it. It defaults to 0s on Envoy Gateway, Contour and kgateway, and otherwise to the Gateway's own setting.
+                        maxLength: 28
+                        minLength: 2
+                        pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                        type: string
                     required:
                     - parentRefs
                     type: object

@@ -7,7 +7,8 @@ const ConditionS3Exposed = "S3Exposed"
 const (
 	// ReasonExposed (True) means that the Ingress exists, or that every Gateway has accepted the HTTPRoute.
 	ReasonExposed = "Exposed"
-	// ReasonRouteNotAccepted (False) means that a Gateway has not accepted the HTTPRoute or cannot use its backend.
+	// ReasonRouteNotAccepted (False) means that a Gateway has not accepted the HTTPRoute or cannot use its backend, or
+	// that the load balancer of the Ingress reports an unhealthy backend.
 	ReasonRouteNotAccepted = "RouteNotAccepted"
 	// ReasonExposureFailed (False) means that the Ingress or HTTPRoute cannot be written.
 	ReasonExposureFailed = "ExposureFailed"
@@ -77,6 +78,13 @@ type GatewayRoute struct {
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=32
 	ParentRefs []ParentReference `json:"parentRefs,omitempty"`
+	// requestTimeout is how long a Gateway lets one request take, such as 1h, or 0s for no limit. Not every Gateway
+	// supports it. It defaults to 0s on Envoy Gateway, Contour and kgateway, and otherwise to the Gateway's own setting.
+	// +optional
+	// +kubebuilder:validation:MinLength=2
+	// +kubebuilder:validation:MaxLength=28
+	// +kubebuilder:validation:Pattern=`^([0-9]{1,5}(h|m|s|ms)){1,4}$`
+	RequestTimeout string `json:"requestTimeout,omitempty"`
 }
 
 // ParentReference is an entry in the parentRefs of an HTTPRoute.

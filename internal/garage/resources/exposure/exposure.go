@@ -96,27 +96,33 @@ func (w Writer) Apply(ctx context.Context, route Route) (reason, message string)
 	case err != nil:
 		return v1beta2.ReasonExposureFailed, err.Error()
 	}
-	if problem := rejection(live, route.Gateway.ParentRefs); problem != "" {
+	if problem := cmp.Or(rejection(live, route.Gateway.ParentRefs), unhealthyBackend(live)); problem != "" {
 		return v1beta2.ReasonRouteNotAccepted, problem
 	}
 	return v1beta2.ReasonExposed, fmt.Sprintf("%s %s routes %s.", kind, w.Name, msgfmt.Names(route.Hostnames))
 }
 
+// apply writes the route, and returns the object with what its controllers have reported.
 func (w Writer) apply(ctx context.Context, route Route) (*unstructured.Unstructured, error) {
-	desired := w.Render(route)
 	live := w.empty(KindOf(route.Route))
-	changed, err := w.Applier.Apply(ctx, w.Owner, desired)
-	if changed && err == nil {
-		w.Events.Action(w.Owner, nil, "RouteApplied", "Apply",
-			fmt.Sprintf("Applied %s %s for %s", live.GetKind(), w.Name, msgfmt.Names(route.Hostnames)))
-	}
-	if err != nil {
+	key := client.ObjectKeyFromObject(live)
+	if err := w.Applier.Reader.Get(ctx, key, live); client.IgnoreNotFound(err) != nil {
 		return live, err
 	}
-	if route.Ingress != nil { // only an HTTPRoute reports whether it was accepted
-		return live, nil
+
+	defaulted := route
+	defaulted.Gateway.RequestTimeout = cmp.Or(route.Gateway.RequestTimeout, defaultTimeout(live))
+	changed, err := w.Applier.Apply(ctx, w.Owner, w.Render(defaulted))
+	if lacksTimeouts(err) && route.Gateway.RequestTimeout == "" {
+		changed, err = w.Applier.Apply(ctx, w.Owner, w.Render(route))
 	}
-	return live, w.Applier.Reader.Get(ctx, client.ObjectKeyFromObject(live), live)
+	if err != nil || !changed {
+		return live, err
+	}
+
+	w.Events.Action(w.Owner, nil, "RouteApplied", "Apply",
+		fmt.Sprintf("Applied %s %s for %s", live.GetKind(), w.Name, msgfmt.Names(route.Hostnames)))
+	return live, w.Applier.Reader.Get(ctx, key, live)
 }
 
 // reclaim returns the owner's object of the given kind, or nil. It reclaims the object if it is the owner's orphan.
@@ -205,16 +211,20 @@ func httpRouteSpec(route Route) fields {
 	if route.RewriteHost != "" {
 		rule["filters"] = []fields{{"type": "URLRewrite", "urlRewrite": fields{"hostname": route.RewriteHost}}}
 	}
+	if timeout := route.Gateway.RequestTimeout; timeout != "" {
+		rule["timeouts"] = fields{"request": timeout}
+	}
 	return fields{"parentRefs": route.Gateway.ParentRefs, "hostnames": route.Hostnames, "rules": []fields{rule}}
 }
 
 type parentStatus struct {
-	ParentRef  v1beta2.ParentReference `json:"parentRef"`
-	Conditions []metav1.Condition      `json:"conditions"`
+	ParentRef      v1beta2.ParentReference `json:"parentRef"`
+	ControllerName string                  `json:"controllerName"`
+	Conditions     []metav1.Condition      `json:"conditions"`
 }
 
-// rejection returns why one of the parents does not serve the current generation of an HTTPRoute, or "".
-func rejection(live *unstructured.Unstructured, parents []v1beta2.ParentReference) string {
+// parentStatuses returns what the Gateways have reported about an HTTPRoute.
+func parentStatuses(live *unstructured.Unstructured) []parentStatus {
 	var route struct {
 		Status struct {
 			Parents []parentStatus `json:"parents"`
@@ -222,11 +232,17 @@ func rejection(live *unstructured.Unstructured, parents []v1beta2.ParentReferenc
 	}
 
 	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(live.Object, &route) // a malformed status accepts nothing
+	return route.Status.Parents
+}
+
+// rejection returns why one of the parents does not serve the current generation of an HTTPRoute, or "".
+func rejection(live *unstructured.Unstructured, parents []v1beta2.ParentReference) string {
+	statuses := parentStatuses(live)
 	identify := func(ref v1beta2.ParentReference) string { return identifyParent(ref, live.GetNamespace()) }
 
 	for _, parent := range parents {
 		var conditions []metav1.Condition
-		for _, reported := range route.Status.Parents {
+		for _, reported := range statuses {
 			if identify(reported.ParentRef) == identify(parent) {
 				conditions = append(conditions, reported.Conditions...)
 			}
