@@ -42,6 +42,11 @@ type NatsSystemAccountList struct {
 // NatsSystemAccountSpec configures a system account.
 type NatsSystemAccountSpec struct {
 	AccountSpec `json:",inline"`
+	// monitoringExports adds or removes the two exports that nsc gives a system account, account-monitoring-services
+	// and account-monitoring-streams. An account that imports them can monitor itself, which requires the value true.
+	// By default, an adopted account keeps these exports, and a new account has none. Mutable.
+	// +optional
+	MonitoringExports *bool `json:"monitoringExports,omitempty"`
 }
 
 // NatsSystemAccountStatus is the observed state of a system account.

@@ -145,6 +145,12 @@ spec:
                       rule: size(self) == 0 || self.exists(k, !has(k.retiring) ||
                         !k.retiring)
                 type: object
+              monitoringExports:
+                description: |-
+                  monitoringExports adds or removes the two exports that nsc gives a system account, account-monitoring-services
+                  and account-monitoring-streams. An account that imports them can monitor itself, which requires the value true.
+                  By default, an adopted account keeps these exports, and a new account has none. Mutable.
+                type: boolean
               operatorRef:
                 description: operatorRef names the NatsOperator that signs the account.
                   Immutable.

@@ -136,6 +136,10 @@ func (s *State) Build(set keys.Set, imports jwt.Imports) (*jwt.AccountClaims, er
 		return nil, err
 	}
 
+	if s.IsSystem {
+		wanted.Exports = claims.MonitoringExports(s.MonitoringExports(), s.Current)
+	}
+
 	wanted.Authorization = s.callout
 	if s.callout.IsEnabled() {
 		err = claims.Validate(wanted)
@@ -176,7 +180,8 @@ func (s *State) hasRoom(account *jwt.AccountClaims, signingKeys []string) bool {
 }
 
 // Recover returns the claims that wanted discards from an account whose history is unknown. It returns a problem if
-// the user has not accepted that, or if revocations could be lost because a server is silent.
+// the user has not accepted that, or if revocations could be lost because a server is silent. It adds the monitoring
+// exports that a system account keeps to wanted.
 func (s *State) Recover(wanted *jwt.AccountClaims, silent bool) (dropped []string, err error) {
 	statusLostJWT := s.Current == nil && len(s.Status.Revocations) == 0 && s.Status.Distribution != nil
 	if silent && statusLostJWT {
@@ -187,17 +192,26 @@ func (s *State) Recover(wanted *jwt.AccountClaims, silent bool) (dropped []strin
 
 	s.Status.DroppedClaims = nil
 	if len(s.Others) > 0 {
-		dropped = claims.Dropped(s.Others[len(s.Others)-1], wanted)
+		newest := s.Others[len(s.Others)-1]
+		if s.IsSystem {
+			wanted.Exports = claims.MonitoringExports(s.MonitoringExports(), newest, s.Current)
+		}
+		dropped = claims.Dropped(newest, wanted)
 	}
 	if len(dropped) == 0 || s.Spec.Takeover.DroppedClaims == v1beta1.DroppedClaimsAccept {
 		return dropped, nil
 	}
 
 	s.Status.DroppedClaims = bounded(dropped, maxDroppedClaims, maxClaimBytes)
+	keep := wait.EditSpec("Add status.droppedClaims to the spec")
+	if s.IsSystem {
+		keep = wait.EditSpec("Add the signing keys to spec.keys.signing. A system account has no field for other claims, " +
+			"except spec.monitoringExports")
+	}
 	return nil, resource.Stalled(v1beta1.ReasonTakeoverDropsClaims,
 		"The servers have %d claims for this account that the spec lacks: %s.",
 		len(dropped), msgfmt.Within(s.Status.DroppedClaims, maxQuotedBytes)).
-		With(wait.EditSpec("Add status.droppedClaims to the spec"),
+		With(keep,
 			wait.EditSpec("To drop them, set spec.takeover.droppedClaims to Accept").
 				Discarding(loss.Whole("the claims in", "status.droppedClaims")))
 }

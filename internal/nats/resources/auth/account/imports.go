@@ -159,6 +159,10 @@ func (s *State) previousImport(name string) jwt.Import {
 func (s *State) findExport(exporter refs.Account, name string) (v1beta1.Export, error) {
 	var none v1beta1.Export
 	exports := exporter.Spec.Exports
+	if ptr.Deref(exporter.MonitoringExports(), false) {
+		exports = claims.MonitoringExportsFor(s.Status.PublicKey)
+	}
+
 	isSelf := func(ref v1beta1.AccountReference) bool { return refs.AccountTarget(exporter.Object, ref) == s.ID() }
 	i := slices.IndexFunc(exports, func(export v1beta1.Export) bool { return export.Name == name })
 
@@ -167,6 +171,8 @@ func (s *State) findExport(exporter refs.Account, name string) (v1beta1.Export, 
 		return none, errors.New("an account cannot import from itself")
 	case exporter.Operator() != s.Operator():
 		return none, errors.New("the account belongs to another NatsOperator")
+	case i < 0 && exporter.IsSystem && len(exports) == 0:
+		return none, errors.New("the system account does not set spec.monitoringExports to true")
 	case i < 0:
 		return none, errors.New("the account has no export with that name")
 	case exports[i].Access == v1beta1.AccessPrivate && !slices.ContainsFunc(exports[i].Importers, isSelf):

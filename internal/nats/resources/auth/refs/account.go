@@ -15,7 +15,7 @@ import (
 )
 
 // An Account is a view of a NatsAccount or a NatsSystemAccount. A system account has no limits, exports, imports or
-// expiry, and its JWT is stored in the NatsOperator.
+// expiry in Spec, and its JWT is stored in the NatsOperator.
 type Account struct {
 	Object   client.Object
 	IsSystem bool
@@ -107,6 +107,14 @@ func (a Account) IsDisplaced() bool {
 // IsInEffect reports whether the status describes JWT, and the controller has no server left to send it to.
 func (a Account) IsInEffect() bool {
 	return a.Status.JWTHash == digest.Of(a.JWT) && (a.Is(v1beta1.ConditionDistributed) || a.LacksSystemConnection())
+}
+
+// MonitoringExports returns spec.monitoringExports of a system account, and nil for any other.
+func (a Account) MonitoringExports() *bool {
+	if o, isSystem := a.Object.(*v1beta1.NatsSystemAccount); isSystem {
+		return o.Spec.MonitoringExports
+	}
+	return nil
 }
 
 // ExportsStepdown reports whether the account has the jetstream-stepdown preset.
