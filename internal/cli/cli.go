@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/operate"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -152,6 +153,9 @@ func (a *app) connected(run runFunc) func(*cobra.Command, []string) error {
 		}
 
 		config.WarningHandler = rest.NewWarningWriter(a.ErrOut, rest.WarningWriterOptions{Deduplicate: true})
+		link := &latency.Link{}
+		config.Wrap(link.Measure)
+
 		s, err := kube.New(config, namespace)
 		if err != nil {
 			return err
@@ -159,7 +163,7 @@ func (a *app) connected(run runFunc) func(*cobra.Command, []string) error {
 		defer s.Close()
 		s.OperatorNamespace = a.operatorNamespace
 		s.FallbackOwnerID = a.ownerID
-		return run(command.Context(), s, args)
+		return run(latency.Over(command.Context(), link), s, args)
 	}
 }
 

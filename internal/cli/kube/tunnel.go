@@ -2,6 +2,7 @@ package kube
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -12,7 +13,12 @@ import (
 	"k8s.io/client-go/tools/portforward"
 	"k8s.io/client-go/transport/spdy"
 	"k8s.io/streaming/pkg/httpstream"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 )
+
+// ErrPortForward means that the API server did not open a port forward. It says nothing about the Pod's ports.
+var ErrPortForward = errors.New("port forwarding")
 
 // A tunnel is the port forwarding connection to one Pod. It opens no local port.
 type tunnel struct {
@@ -37,7 +43,7 @@ func (s *Session) connect(ctx context.Context, pod *corev1.Pod) (*tunnel, error)
 		}()
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	var err error
 	select {
@@ -47,7 +53,7 @@ func (s *Session) connect(ctx context.Context, pod *corev1.Pod) (*tunnel, error)
 		err = ctx.Err()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("port forwarding to Pod %s: %w", pod.Name, err)
+		return nil, fmt.Errorf("%w to Pod %s: %w", ErrPortForward, pod.Name, err)
 	}
 	return t, nil
 }

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 )
 
 // replayTimeout limits the wait for a deletion that has already happened, which the API server reports at once.
@@ -59,7 +60,7 @@ func (h *nodeHistory) readLast(ctx context.Context) (*v1beta1.GarageNode, error)
 		return nil, errors.New("the client cannot watch")
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, replayTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, replayTimeout)
 	defer cancel()
 	changes, err := watcher.Watch(ctx, &v1beta1.GarageNodeList{}, h.selectAt(h.since))
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
@@ -81,7 +82,7 @@ func (r Releaser) reachesSameObject(
 // across returns a Transport that sends requests through one connection, and receives the replies through another.
 func across(sender, receiver *nats.Conn) jsapi.Transport {
 	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(ctx, probeTime)
+		ctx, cancel := latency.WithTimeout(ctx, probeTime)
 		defer cancel()
 
 		replies, err := receiver.SubscribeSync(receiver.NewInbox())

@@ -32,6 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/sanitize"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
@@ -160,7 +161,7 @@ func (b *Bundle) addLogs(ctx context.Context, objects []unstructured.Unstructure
 }
 
 func (b *Bundle) addLog(ctx context.Context, pod *corev1.Pod, file string, options corev1.PodLogOptions) {
-	ctx, cancel := context.WithTimeout(ctx, logTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, logTimeout)
 	defer cancel()
 	options.TailLines = new(int64(logLines))
 	text, err := b.session.Clientset.CoreV1().Pods(pod.Namespace).GetLogs(pod.Name, &options).DoRaw(ctx)

@@ -86,6 +86,12 @@ func install(t *testing.T, servers int) *fixture {
 // installFrom is like install, and lets prepare change the chart and the flags.
 func installFrom(t *testing.T, servers int, prepare func(*fixture)) *fixture {
 	t.Helper()
+	return installOn(t, nil /* nodeOf */, servers, prepare)
+}
+
+// installOn is like installFrom, with kubelet.Options.NodeOf.
+func installOn(t *testing.T, nodeOf func(pod string) string, servers int, prepare func(*fixture)) *fixture {
+	t.Helper()
 	tier.FullOnly(t)
 	t.Parallel()
 
@@ -95,7 +101,7 @@ func installFrom(t *testing.T, servers int, prepare func(*fixture)) *fixture {
 	f.kubeconfig = env.Kubeconfig(t, f.Env.Config, f.Namespace)
 
 	f.kubelet = kubelet.Start(t, f.Env.Config, kubelet.Options{
-		Namespace: f.Namespace, Servers: kubelet.ServersFromEnv(t), Volumes: true,
+		Namespace: f.Namespace, Servers: kubelet.ServersFromEnv(t), Volumes: true, NodeOf: nodeOf,
 		Init: func(container corev1.Container, root string) error {
 			if f.broken.Load() {
 				return errors.New("broken")

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -48,7 +49,7 @@ func Exec(s *kube.Session) CLI {
 			return nil, err
 		}
 
-		ctx, cancel := context.WithTimeout(ctx, execTimeout)
+		ctx, cancel := latency.WithTimeout(ctx, execTimeout)
 		defer cancel()
 		var stdout, stderr bytes.Buffer
 		streams := remotecommand.StreamOptions{Stdout: &stdout, Stderr: &stderr}

@@ -199,8 +199,7 @@ func (r *run) checkServers(ctx context.Context, ready []*corev1.Pod, plan *takeo
 
 	first, err := r.Monitor.Varz(ctx, monitorURL(ready[0]))
 	if err != nil {
-		plan.Block("The monitoring port of Pod %s does not respond: %v. Enable it without TLS on port %d", ready[0].Name,
-			err, render.PortMonitor)
+		plan.Block("The monitoring port of Pod %s does not respond: %v. %s", ready[0].Name, err, monitorAdvice(err))
 		return monitorapi.Varz{}
 	}
 	if len(r.set.Spec.VolumeClaimTemplates) == 0 { // checkStorage reports it
@@ -218,6 +217,15 @@ func (r *run) checkServers(ctx context.Context, ready []*corev1.Pod, plan *takeo
 
 	plan.Notes = append(plan.Notes, describeMemoryStreams(verdict)...)
 	return first
+}
+
+// monitorAdvice returns what to do about a failed request to a monitoring port. A port that is off or needs TLS closes
+// the connection or sends an error, so neither a timeout nor a failed port forward says anything about the settings.
+func monitorAdvice(err error) string {
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kube.ErrPortForward) {
+		return "Check your connection to the cluster and the Pod's Node, and run the command again"
+	}
+	return fmt.Sprintf("Enable it without TLS on port %d", render.PortMonitor)
 }
 
 func describeMemoryStreams(verdict settled.Verdict) (notes []string) {

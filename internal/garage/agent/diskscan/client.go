@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"slices"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 )
 
 const (
@@ -43,7 +45,7 @@ func (c Client) Start(ctx context.Context, request Request) error {
 
 // send omits the details of network errors, which differ between attempts and would each cause a status write.
 func (c Client) send(ctx context.Context, method string, request Request) (State, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
 	query := url.Values{"kind": {request.Kind}, "id": {request.ID}, "outage": {request.Outage}}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
@@ -202,7 +203,7 @@ func (c *Client) exchange(ctx context.Context, lease *memlimit.Lease, op call, b
 		return nil, e
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.timeout, op.timeout))
+	ctx, cancel := latency.WithTimeout(ctx, cmp.Or(c.timeout, op.timeout))
 	defer cancel()
 	request, requestErr := c.request(ctx, op, body)
 	budgetErr := lease.Add(requestBytes)

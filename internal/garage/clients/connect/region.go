@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
@@ -62,7 +63,7 @@ func (p *Pool) Region(ctx context.Context, target Target, garage Connection) (st
 
 // probe returns the region in Garage's refusal of an anonymous S3 request, or "" if there is no such reply.
 func (p *Pool) probe(ctx context.Context, endpoint string) string {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, endpoint+"/", http.NoBody)
 	if err != nil {

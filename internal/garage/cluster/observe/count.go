@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
@@ -98,7 +99,7 @@ func (c *Counter) Count(
 			return Statistics{}, reply.err
 		}
 		return reply.statistics, memlimit.Keep(ctx, memlimit.SizeOf(&reply.statistics))
-	case <-time.After(c.patience()):
+	case <-time.After(latency.Extend(ctx, c.patience())):
 		return Statistics{}, ErrSlowCount
 	case <-ctx.Done():
 		return Statistics{}, ctx.Err()

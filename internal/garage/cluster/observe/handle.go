@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 )
 
 // EndpointName is the key in Processes of a management handle's Admin API endpoint. No GarageNode can have this name.
@@ -27,7 +28,7 @@ func (a Admin) Observe(ctx context.Context, nodes Nodes) Processes {
 		return Observe(ctx, a.Connect, nodes)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 
 	var view Process
@@ -44,7 +45,7 @@ func (a Admin) Observe(ctx context.Context, nodes Nodes) Processes {
 
 // ProbeEndpoint is Observe for a management handle without nodes. It needs only the GetClusterHealth scope.
 func (a Admin) ProbeEndpoint(ctx context.Context) Processes {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	health, err := a.Endpoint.GetClusterHealth(ctx)
 	return Processes{EndpointName: fact.Of(Process{Health: health}, err)}

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
@@ -50,7 +51,7 @@ func ForEach(count int, do func(i int)) {
 // Observe queries all managed nodes concurrently and returns within 15 seconds. A node that has not answered every
 // call by then is unknown. External nodes are skipped because their Admin API is not reachable.
 func Observe(ctx context.Context, connect ConnectFunc, nodes Nodes) Processes {
-	ctx, cancel := context.WithTimeout(adminapi.WithSharedEntries(ctx), queryTimeout)
+	ctx, cancel := latency.WithTimeout(adminapi.WithSharedEntries(ctx), queryTimeout)
 	defer cancel()
 	managed := slices.DeleteFunc(slices.Clone(nodes), Node.External)
 	results := Concurrently(managed, func(node Node) fact.Fact[Process] { return observeNode(ctx, connect, node) })

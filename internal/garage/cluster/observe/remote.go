@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 )
 
 // RemoteNodes returns a placeholder for each storage node of a federated cluster that has no GarageNode at this site.
@@ -29,7 +30,7 @@ func (s Snapshot) RemoteNodes() Nodes {
 func (a Admin) WithRemoteNodes(ctx context.Context, snap Snapshot) Snapshot {
 	remote := snap.RemoteNodes()
 	view := snap.Newest()
-	ctx, cancel := context.WithTimeout(ctx, siteTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, siteTimeout)
 	defer cancel()
 
 	results := Concurrently(remote, func(node Node) fact.Fact[Process] {

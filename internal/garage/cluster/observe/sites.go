@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 )
 
 // siteTimeout bounds the query of all sites, so that an unreachable one leaves time for the local nodes.
@@ -30,7 +31,7 @@ type Site struct {
 
 // ObserveSites returns a copy of the sites with current views.
 func ObserveSites(ctx context.Context, all []Site) []Site {
-	ctx, cancel := context.WithTimeout(ctx, siteTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, siteTimeout)
 	defer cancel()
 
 	return Concurrently(all, func(site Site) Site {

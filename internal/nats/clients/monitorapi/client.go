@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
@@ -123,7 +124,7 @@ func (c Client) Accountz(ctx context.Context, base string) (ids []string, err er
 
 // get sends one request and decodes the JSON reply into reply.
 func (c Client) get(ctx context.Context, timeout time.Duration, base, path string, query url.Values, reply any) error {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.timeout, timeout))
+	ctx, cancel := latency.WithTimeout(ctx, cmp.Or(c.timeout, timeout))
 	defer cancel()
 
 	address := strings.TrimSuffix(base, "/") + path

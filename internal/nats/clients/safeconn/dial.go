@@ -18,6 +18,7 @@ import (
 	"github.com/gorilla/websocket"
 	"github.com/nats-io/nats.go"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
@@ -39,6 +40,8 @@ func Connect(ctx context.Context, servers []string, options ...nats.Option) (con
 			return nil, err
 		}
 	}
+
+	settings.Timeout = latency.Extend(ctx, settings.Timeout)
 
 	urls := make([]*url.URL, len(servers))
 	for i, server := range servers {

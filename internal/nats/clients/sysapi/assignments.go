@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 )
 
@@ -15,7 +16,7 @@ const listTimeout = 6 * time.Second
 
 // StoredAccounts returns the IDs of all accounts in the full resolver, including those that no server has loaded.
 func (c *Client) StoredAccounts(ctx context.Context) (ids []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	err = c.request(ctx, "$SYS.REQ.CLAIMS.LIST", nil, "the account resolver", &ids)
 	return ids, err
@@ -45,7 +46,7 @@ func readPages[T any](ctx context.Context, c *Client, account, stream, verb stri
 		var total, limit int
 		fields := monitorapi.Fields{"streams": &page, "consumers": &page, "total": &total, "limit": &limit}
 
-		pageCtx, cancel := context.WithTimeout(ctx, listTimeout)
+		pageCtx, cancel := latency.WithTimeout(ctx, listTimeout)
 		err := c.onBehalfOf(account).request(pageCtx, subject, map[string]any{"offset": offset}, "the meta leader", fields)
 		cancel()
 		if err != nil {

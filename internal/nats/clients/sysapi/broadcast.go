@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 )
@@ -78,7 +79,7 @@ const maxQueuedReplies = 1024
 // Broadcast sends a request and passes each reply to receive, until receive returns true or the request times out. It
 // returns an error only if there is no reply.
 func Broadcast(ctx context.Context, conn *nats.Conn, subject string, body []byte, receive func([]byte) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
 	// SubscribeSync would allocate a 512 KiB channel for every request.

@@ -23,6 +23,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 )
 
@@ -132,7 +133,7 @@ func (c *Client) Healthz(ctx context.Context, server string) (monitorapi.Healthz
 // Reload makes the process with the given server ID re-read its configuration. It returns ErrRefused if the server
 // rejects the file and keeps its old configuration. Success does not prove that the kubelet had updated the file.
 func (c *Client) Reload(ctx context.Context, id string) error {
-	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, reloadTimeout)
 	defer cancel()
 	return c.request(ctx, "$SYS.REQ.SERVER."+id+".RELOAD", nil, id, nil)
 }
@@ -141,7 +142,7 @@ func (c *Client) Reload(ctx context.Context, id string) error {
 func (c *Client) query(
 	ctx context.Context, timeout time.Duration, server, what string, options map[string]any, reply any,
 ) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := latency.WithTimeout(ctx, timeout)
 	defer cancel()
 	body := map[string]any{"server_name": server, "exact_match": true}
 	maps.Copy(body, c.filter)

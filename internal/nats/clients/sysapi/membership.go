@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 )
 
@@ -24,7 +25,7 @@ func (c *Client) Remove(ctx context.Context, server string) error {
 // Rescue lowers the meta group's quorum for five minutes, on every server that knows no leader. It returns the result
 // of the first server that replies.
 func (c *Client) Rescue(ctx context.Context, quorum int) error {
-	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, metaTimeout)
 	defer cancel()
 	return c.request(ctx, "$JS.API.META.RESCUE", map[string]any{"quorum_needed": quorum}, "the servers", nil)
 }
@@ -51,7 +52,7 @@ func (c *Client) MoveLeader(ctx context.Context, account, stream, consumer, to s
 }
 
 func (c *Client) requestMeta(ctx context.Context, subject string, body map[string]any) error {
-	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, metaTimeout)
 	defer cancel()
 	return c.request(ctx, subject, body, "the meta leader", nil)
 }

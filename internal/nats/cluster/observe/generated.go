@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
@@ -90,7 +91,7 @@ func (o *Observer) Processes(ctx context.Context, snap Snapshot) map[string]sett
 		return snap.Settled.Servers
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, varzTime)
+	ctx, cancel := latency.WithTimeout(ctx, varzTime)
 	defer cancel()
 
 	reloadable := settled.Check(ctx, o.Monitor, targetsByAddress(silent), false /* queryJetStream */)

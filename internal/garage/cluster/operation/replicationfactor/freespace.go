@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -40,7 +41,7 @@ func readContents(ctx context.Context, env step.Env, snap observe.Snapshot) fact
 		return fact.Unknown[Contents]("no storage node responds")
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, contentsTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, contentsTimeout)
 	defer cancel()
 	ctx, lease := memlimit.Open(ctx) // the replies are not kept
 	defer lease.Release()

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -76,7 +77,7 @@ func (n *member) needsSample(snap observe.Snapshot, canRefill bool, now time.Tim
 func (m *Memory) sampleDisks(ctx context.Context, env step.Env, snap observe.Snapshot) {
 	canRefill := m.canRefill(snap)
 	observe.ForEach(len(m.members), func(i int) {
-		ctx, cancel := context.WithTimeout(ctx, readTimeout)
+		ctx, cancel := latency.WithTimeout(ctx, readTimeout)
 		defer cancel()
 
 		n := m.members[i]

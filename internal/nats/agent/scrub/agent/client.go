@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
 )
@@ -61,7 +62,7 @@ func (c Client) Stop(ctx context.Context, slot Slot) error {
 }
 
 func (c Client) send(ctx context.Context, method string, slot Slot, body []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := latency.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, c.URL+string(slot), bytes.NewReader(body))
 	if err != nil {
