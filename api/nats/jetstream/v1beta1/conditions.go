@@ -87,7 +87,7 @@ const (
 	ReasonReleased = "Released"
 	// ReasonDisplaced means that a copy of the resource in another Kubernetes cluster now owns the object.
 	ReasonDisplaced = "Displaced"
-	// ReasonConflict means that the configuration conflicts with another stream or consumer.
+	// ReasonConflict means that the configuration conflicts with another stream, a consumer or a limit.
 	ReasonConflict = "Conflict"
 	// ReasonUnsupportedByServer means that the spec needs a newer nats-server.
 	ReasonUnsupportedByServer = "UnsupportedByServer"

@@ -246,6 +246,10 @@ func (s *session) explain(err error) error {
 		p = s.reconfiguring()
 	case isExplained:
 		p = s.refused(explained)
+	case jsapi.IsTooLarge(err):
+		p = resource.Stalled(v1beta1.ReasonConflict, "The configuration exceeds the server's max_payload: %v.", err).
+			With(wait.EditSpec("Shorten the spec, for example with wildcard subjects"),
+				wait.Do("Raise max_payload, and restart the JetStream controller, whose connection keeps the earlier limit"))
 	case jsapi.IsConflict(err):
 		p = resource.Waiting(v1beta1.ReasonConflict,
 			"The configuration conflicts with another stream, a consumer or a limit: %v.", err).

@@ -19,6 +19,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
@@ -37,7 +38,7 @@ type Transport func(ctx context.Context, subject string, body []byte) ([]byte, e
 // Over returns a Transport that uses conn and explains missing replies.
 func Over(conn *nats.Conn) Transport {
 	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		ctx, cancel := latency.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		reply, err := conn.RequestWithContext(ctx, subject, body)
 		switch {
@@ -45,6 +46,8 @@ func Over(conn *nats.Conn) Transport {
 			return reply.Data, nil
 		case errors.Is(err, nats.ErrNoResponders):
 			return nil, fmt.Errorf("JetStream is disabled or unavailable in this account: %w", err)
+		case errors.Is(err, nats.ErrMaxPayload):
+			return nil, fmt.Errorf("%w: it has %d bytes, and the limit is %d: %w", errNotSent, len(body), conn.MaxPayload(), err)
 		case isDenied(conn.LastError(), subject):
 			return nil, conn.LastError()
 		}

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/nats-io/nats.go"
 )
 
 // Error codes of the JetStream API.
@@ -80,6 +82,9 @@ func IsConflict(err error) bool {
 	reply, ok := errors.AsType[*Error](err)
 	return ok && (slices.Contains(conflicts, reply.Code) || conflictTexts.MatchString(reply.Description))
 }
+
+// IsTooLarge reports whether a request exceeds the max_payload that the server announced when the connection opened.
+func IsTooLarge(err error) bool { return errors.Is(err, nats.ErrMaxPayload) }
 
 // IsSubjectOverlap reports whether another stream has one of the requested subjects.
 func IsSubjectOverlap(err error) bool { return hasCode(err, codeSubjectOverlap) }
