@@ -21,6 +21,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 const (
@@ -79,7 +80,7 @@ func Check(ctx context.Context, root, configFile string) error {
 		} `json:"resolver"`
 	}
 
-	if err := json.Unmarshal(text, &config); err != nil {
+	if err := json.Unmarshal(natsconf.JSON(text), &config); err != nil {
 		slog.WarnContext(ctx, "The volume is not checked, because the configuration was edited")
 		return nil //nolint:nilerr // nats-server also reads files that are not JSON
 	}

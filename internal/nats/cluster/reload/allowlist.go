@@ -1,12 +1,15 @@
 package reload
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // rule reports whether a change from old to next can be reloaded. nil means that the key is unset.
@@ -131,7 +134,7 @@ func appendIfDiffers(found []difference, path string, old, next any) []differenc
 
 func parse(text string) (map[string]any, error) {
 	var out map[string]any
-	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder := json.NewDecoder(bytes.NewReader(natsconf.JSON(text)))
 	decoder.UseNumber() // float64 would round large byte counts
 	err := decoder.Decode(&out)
 	return out, err

@@ -1,8 +1,6 @@
 package render
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // metadataRevision is the key of server_metadata under which a server reports the revision that it runs:
@@ -195,15 +194,4 @@ func tags(from map[string]string) []string {
 	return lists.Map(slices.Sorted(maps.Keys(from)), func(key string) string { return key + ":" + from[key] })
 }
 
-// encodeJSON returns indented JSON without the HTML escapes that nats-server cannot read.
-func encodeJSON(value any) []byte {
-	var out bytes.Buffer
-	encoder := json.NewEncoder(&out)
-	encoder.SetEscapeHTML(false)
-	encoder.SetIndent("", "  ")
-	if err := encoder.Encode(value); err != nil {
-		// Unreachable: every field type can be encoded.
-		panic(fmt.Sprintf("encode nats.conf: %v", err))
-	}
-	return out.Bytes()
-}
+func encodeJSON(value any) []byte { return natsconf.Encode(value) }

@@ -12,13 +12,14 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // Cordon returns a rendered or live ConfigMap with the server tag that keeps new streams off its server. The revision
 // stays the same, so the other servers are not affected.
 func Cordon(from *corev1.ConfigMap) (*corev1.ConfigMap, error) {
 	var settings object
-	if err := kjson.Unmarshal([]byte(from.Data[ConfigKey]), &settings); err != nil || settings == nil {
+	if err := kjson.Unmarshal(natsconf.JSON(from.Data[ConfigKey]), &settings); err != nil || settings == nil {
 		return nil, fmt.Errorf("ConfigMap %s has no valid JSON configuration: restore or delete it", from.Name)
 	}
 	if tags, _ := settings["server_tags"].([]any); !slices.Contains(tags, any(monitorapi.TagCordoned)) {
@@ -35,7 +36,7 @@ const unelectablePeers = 128
 // server that sees as many servers as it expects stops counting those without JetStream. The revision stays the same.
 func Unelectable(from *corev1.ConfigMap, ordinal int) *corev1.ConfigMap {
 	var settings object
-	_ = kjson.Unmarshal([]byte(from.Data[ConfigKey]), &settings) // the rendered configuration is valid
+	_ = kjson.Unmarshal(natsconf.JSON(from.Data[ConfigKey]), &settings) // the rendered configuration is valid
 	cluster := settings["cluster"].(object)
 	routes := cluster["routes"].([]any)
 	for i := len(routes); i < unelectablePeers; i++ {
@@ -51,7 +52,7 @@ func withSettings(from *corev1.ConfigMap, settings object) *corev1.ConfigMap {
 	delete(annotations, v1beta1.AnnotationSpecDigest)
 	delete(annotations, v1beta1.AnnotationWithdrawn)
 	files := maps.Clone(from.Data)
-	files[ConfigKey] = string(encodeJSON(settings))
+	files[ConfigKey] = string(natsconf.Encode(settings))
 	if include, _, has := strings.Cut(files[leafKey], "\n"); has {
 		files[leafKey] = leafConfig(include, settings)
 	}

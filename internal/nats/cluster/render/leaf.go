@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // A LeafRemote is a resolved entry of spec.leafRemotes.
@@ -79,7 +80,7 @@ func (r LeafRemote) NewLoginKey(unique string) string {
 // leafConfig returns a file that starts with the line include, and replaces the leafnodes section with one that
 // includes the logins. nats.conf cannot do that, because it is JSON.
 func leafConfig(include string, settings object) string {
-	section := string(encodeJSON(settings[Leafnodes]))
+	section := string(natsconf.Encode(settings[Leafnodes]))
 	section = strings.ReplaceAll(section, `"`+loginSetting+`": "`, `include "../..`)
 	return include + "\n" + Leafnodes + ": " + section
 }
@@ -177,7 +178,7 @@ func ConnectionOfFile(key string) client.ObjectKey {
 // The result has its own revision, which the server reports once it has loaded it. It is nil if no remote is selected.
 func WithoutRemotes(from *corev1.ConfigMap, drop func(client.ObjectKey) bool) (*corev1.ConfigMap, []string) {
 	var settings object
-	_ = kjson.Unmarshal([]byte(from.Data[ConfigKey]), &settings) // invalid JSON has no remotes
+	_ = kjson.Unmarshal(natsconf.JSON(from.Data[ConfigKey]), &settings) // invalid JSON has no remotes
 	section, _ := settings[Leafnodes].(object)
 	entries, _ := section["remotes"].([]any)
 	recorded := strings.Fields(from.Annotations[v1beta1.AnnotationLeafRemotes])
@@ -216,7 +217,7 @@ func connectionOfEntry(entry any) client.ObjectKey {
 		Login       string    `json:"with_login"`
 		TLS         tlsConfig `json:"tls"`
 	}
-	_ = kjson.Unmarshal(encodeJSON(entry), &files) // a manually edited field stays empty
+	_ = kjson.Unmarshal(natsconf.JSON(natsconf.Encode(entry)), &files) // a manually edited field stays empty
 	anyFile := cmp.Or(files.Credentials, files.Login, files.TLS.CertFile, files.TLS.CAFile)
 	return ConnectionOfFile(path.Base(anyFile))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // Keys are the JetStream encryption keys. An empty key is unset.
@@ -41,7 +42,7 @@ func InlineKeyFingerprint(config *corev1.ConfigMap) string {
 		return ""
 	}
 	var parsed struct{ JetStream object }
-	if err := json.Unmarshal([]byte(config.Data[ConfigKey]), &parsed); err != nil {
+	if err := json.Unmarshal(natsconf.JSON(config.Data[ConfigKey]), &parsed); err != nil {
 		return ""
 	}
 	key, _ := takeKey(parsed.JetStream, currentKeyNames)
@@ -96,7 +97,7 @@ func (p *plan) planEncryption(selected Keys, inline object) error {
 var secretSetting = regexp.MustCompile(`(?i)"(\w+_)?(pass|password|token|secret|seed)":|://[^/"]*@`)
 
 func containsSecret(name string, value any) bool {
-	return secretSetting.Match(encodeJSON(object{name: value}))
+	return secretSetting.Match(natsconf.Encode(object{name: value}))
 }
 
 // takeSecrets moves the inline settings that contain a secret into a new object, for the file that includes nats.conf.

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // discardable returns the next object to delete for each server that has no data and must be created again. The
@@ -80,6 +81,6 @@ func (in Input) modeChanged(server observe.Server) bool {
 
 func (in Input) wantedMode() modeConfig {
 	var config modeConfig
-	_ = json.Unmarshal(in.Rendered.Servers[0].Config, &config) // the rendered configuration is valid JSON
+	_ = json.Unmarshal(natsconf.JSON(in.Rendered.Servers[0].Config), &config) // the rendered configuration is valid JSON
 	return config
 }

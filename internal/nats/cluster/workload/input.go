@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // Input is the observed state that Decide uses.
@@ -226,6 +227,6 @@ func (in Input) runningMode(server observe.Server) (modeConfig, bool) {
 	if server.ConfigMap == nil || in.Edited[server.Name] {
 		return config, false
 	}
-	err := json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config)
+	err := json.Unmarshal(natsconf.JSON(server.ConfigMap.Data[render.ConfigKey]), &config)
 	return config, err == nil
 }

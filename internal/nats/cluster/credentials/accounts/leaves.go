@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // leaves records which leaf nodes must log in again. A reload does not check their logins, and a server does not report
@@ -79,7 +80,7 @@ func remoteAccounts(servers observe.Servers) []string {
 			Leafnodes struct{ Remotes []struct{ Account string } }
 		}
 
-		_ = json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config) // invalid JSON has no remotes
+		_ = json.Unmarshal(natsconf.JSON(server.ConfigMap.Data[render.ConfigKey]), &config) // invalid JSON has no remotes
 		for _, remote := range config.Leafnodes.Remotes {
 			if remote.Account != "" && remote.Account != render.GlobalAccount {
 				found[remote.Account] = true

@@ -33,6 +33,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/grants"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // Input is the observed state that Decide uses.
@@ -151,7 +152,7 @@ func running(servers fact.Fact[observe.Servers]) (found map[string]string, opera
 			Operator      string `json:"operator"`
 		}
 
-		err := json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config)
+		err := json.Unmarshal(natsconf.JSON(server.ConfigMap.Data[render.ConfigKey]), &config)
 		if err == nil && config.SystemAccount != "" {
 			found[server.Name] = config.SystemAccount
 			operators = append(operators, config.Operator)

@@ -15,7 +15,6 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/nats-io/jwt/v2"
@@ -37,6 +36,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/grants"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // Resolved holds the contents of the referenced objects.
@@ -211,7 +211,7 @@ func loginOf(settings login.Settings) []byte {
 
 	user := url.UserPassword(settings.Username, settings.Password).String()
 	urls := lists.Map(settings.Servers, func(server string) string {
-		return strconv.Quote(strings.Replace(server, "://", "://"+user+"@", 1))
+		return natsconf.Quote(strings.Replace(server, "://", "://"+user+"@", 1))
 	})
 	return fmt.Appendf(nil, "urls: [%s]\n", strings.Join(urls, ", "))
 }

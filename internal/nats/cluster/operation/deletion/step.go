@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // Run adds or removes the finalizer. Its outcome is outcome.Wait once nothing blocks the deletion. A blocked cluster is
@@ -98,7 +99,7 @@ func inheritsJetStream(applier *apply.Applier, snap observe.Snapshot) bool {
 		}
 
 		var config struct{ JetStream any }
-		err := json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config)
+		err := json.Unmarshal(natsconf.JSON(server.ConfigMap.Data[render.ConfigKey]), &config)
 		return err == nil && config.JetStream != nil
 	})
 }

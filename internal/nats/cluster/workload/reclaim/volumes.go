@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // updateVolumes adopts the PVCs that a user hands over, and writes the marker and the records of each server.
@@ -174,7 +175,7 @@ func forgetRefusal(server observe.Server) map[string]string {
 		Cluster       *struct{} `json:"cluster"`
 	}
 
-	err := json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config)
+	err := json.Unmarshal(natsconf.JSON(server.ConfigMap.Data[render.ConfigKey]), &config)
 	if err != nil || config.Cluster == nil {
 		return nil
 	}
