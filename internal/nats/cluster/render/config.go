@@ -12,7 +12,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // metadataRevision is the key of server_metadata under which a server reports the revision that it runs:
@@ -193,5 +192,3 @@ func routes(p plan) []string {
 func tags(from map[string]string) []string {
 	return lists.Map(slices.Sorted(maps.Keys(from)), func(key string) string { return key + ":" + from[key] })
 }
-
-func encodeJSON(value any) []byte { return natsconf.Encode(value) }

@@ -3,6 +3,7 @@ package render
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,12 +12,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kjson "k8s.io/apimachinery/pkg/util/json"
+	strictjson "sigs.k8s.io/json"
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // object is a decoded JSON object.
@@ -146,7 +149,7 @@ func (p *plan) addSecretConfig(secret object, text []byte) error {
 func (p *plan) planSecretFile(secret object) {
 	file := fmt.Appendf(nil, "include %q\n", "../.."+p.baseFile())
 	for _, key := range slices.Sorted(maps.Keys(secret)) {
-		file = fmt.Appendf(file, "%q: %s", key, encodeJSON(secret[key]))
+		file = fmt.Appendf(file, "%q: %s", key, natsconf.Encode(secret[key]))
 	}
 
 	file = append(file, p.keys.encode()...)
@@ -195,13 +198,17 @@ func ExtraConfigKey(pod corev1.PodSpec) string {
 // parseExtra decodes and checks a YAML or JSON mapping. Errors quote no values, which may be passwords.
 func (p plan) parseExtra(path string, text []byte) (object, error) {
 	const notAMapping = "must be a YAML or JSON mapping without duplicate keys"
-	text, err := yaml.YAMLToJSONStrict(text)
+	var err error
+	if !json.Valid(text) { // a YAML parser would change or refuse some characters that a JSON string can have
+		text, err = yaml.YAMLToJSONStrict(text)
+	}
 	if err != nil {
 		return nil, refuse(path, notAMapping)
 	}
 
 	var extra object
-	if err := kjson.Unmarshal(text, &extra); err != nil {
+	duplicates, err := strictjson.UnmarshalStrict(text, &extra, strictjson.DisallowDuplicateFields)
+	if err != nil || len(duplicates) > 0 {
 		return nil, refuse(path, notAMapping)
 	}
 
@@ -230,6 +237,8 @@ func extraProblem(path, key string, value any, generated object) string {
 		return key + " is managed by the controller; set " + specFields[key] + " instead"
 	case IsManaged("", key):
 		return key + managed
+	case !natsconf.IsKey(key) || hasUnreadableKey(value):
+		return name + " has a key with a quote, a backslash or a control character, which nats-server cannot read"
 	case hasNull(value):
 		return name + " contains null, which nats-server would read as a string"
 	case !slices.Contains(sections, key):
@@ -262,6 +271,20 @@ func pendingProblem(key string, value any, generated object) string {
 	return ""
 }
 
+func hasUnreadableKey(value any) bool {
+	switch v := value.(type) {
+	case object:
+		for key, inner := range v {
+			if !natsconf.IsKey(key) || hasUnreadableKey(inner) {
+				return true
+			}
+		}
+	case []any:
+		return slices.ContainsFunc(v, hasUnreadableKey)
+	}
+	return false
+}
+
 func hasNull(value any) bool {
 	switch v := value.(type) {
 	case object:
@@ -287,7 +310,7 @@ func mergeInto(base, from object) {
 // merged returns the configuration with the optional sections.
 func (p plan) merged(c config) object {
 	var out object
-	_ = kjson.Unmarshal(encodeJSON(c), &out) // the input is valid JSON
+	_ = kjson.Unmarshal(natsconf.JSON(natsconf.Encode(c)), &out) // the input is valid
 	mergeInto(out, p.sections)
 	return out
 }
@@ -295,9 +318,9 @@ func (p plan) merged(c config) object {
 // encode returns nats.conf.
 func (p plan) encode(c config) []byte {
 	if len(p.sections) == 0 {
-		return encodeJSON(c)
+		return natsconf.Encode(c)
 	}
-	return encodeJSON(p.merged(c))
+	return natsconf.Encode(p.merged(c))
 }
 
 // Secret returns a Secret with the cluster's labels.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // Limits as percentages of a server's resources. The remaining memory is for connections and the Go runtime, and the
@@ -132,7 +133,7 @@ func FileLimitOf(configMap *corev1.ConfigMap) int64 {
 	var parsed struct {
 		JetStream jetStreamConfig `json:"jetstream"`
 	}
-	if configMap == nil || json.Unmarshal([]byte(configMap.Data[ConfigKey]), &parsed) != nil {
+	if configMap == nil || json.Unmarshal(natsconf.JSON(configMap.Data[ConfigKey]), &parsed) != nil {
 		return 0
 	}
 	return parsed.JetStream.MaxFileStore

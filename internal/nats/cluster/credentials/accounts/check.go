@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // limits maps each account that has JetStream to its limits.
@@ -50,7 +51,7 @@ func checkSystemAccount(applier *apply.Applier, snap observe.Snapshot) wait.Wait
 			SystemAccount string `json:"system_account"`
 		}
 
-		if err := json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config); err != nil {
+		if err := json.Unmarshal(natsconf.JSON(server.ConfigMap.Data[render.ConfigKey]), &config); err != nil {
 			continue
 		}
 
@@ -280,7 +281,7 @@ func (s store) exceedsServer(snap observe.Snapshot, bytes int64) bool {
 	}
 
 	if configMap := snap.Known().Get(name).ConfigMap; configMap != nil {
-		_ = json.Unmarshal([]byte(configMap.Data[render.ConfigKey]), &config) // invalid JSON has no limits
+		_ = json.Unmarshal(natsconf.JSON(configMap.Data[render.ConfigKey]), &config) // invalid JSON has no limits
 	}
 
 	has := []int64{config.JetStream.File, snap.Settled.Servers[name].File.Limit}

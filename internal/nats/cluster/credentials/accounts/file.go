@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/jsaccess"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 type object = map[string]any
@@ -290,15 +291,7 @@ func appendValue(text []byte, value any) []byte {
 		}
 		return append(text, ']')
 	case reflect.String:
-		text = append(text, '"')
-		for _, b := range []byte(v.String()) {
-			if b < ' ' || b > '~' || b == '"' || b == '\\' {
-				text = fmt.Appendf(text, `\x%02x`, b)
-			} else {
-				text = append(text, b)
-			}
-		}
-		return append(text, '"')
+		return append(text, natsconf.Quote(v.String())...)
 	default:
 		return fmt.Append(text, value)
 	}

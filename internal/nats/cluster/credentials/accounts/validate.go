@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -15,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
 )
 
@@ -75,7 +75,7 @@ func validateTraffic(account v1beta1.StaticAccount, system v1beta1.AccountName) 
 	}
 
 	for _, mapping := range account.Mappings {
-		if strconv.Quote(mapping.Source) != `"`+mapping.Source+`"` { // nats-server has no escapes in keys
+		if !natsconf.IsKey(mapping.Source) {
 			return fmt.Errorf("cannot map %q: it has a quote, a backslash or a control character", mapping.Source)
 		}
 	}
