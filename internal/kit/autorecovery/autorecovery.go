@@ -61,7 +61,7 @@ type Input struct {
 	Busy []string
 	// Obstacles explain why the loss of a member would need the user.
 	Obstacles []string
-	// Started is when this operator took over. A Node may have returned unnoticed before then.
+	// Started is when this operator took over or resumed. A Node may have returned unnoticed before then.
 	Started time.Time
 	Now     time.Time
 }

@@ -93,6 +93,38 @@ func TestAnotherHolderEndsTheTermAtOnce(t *testing.T) {
 	g.Expect(term.Done()).To(gomega.BeClosed())
 }
 
+func TestReplacedLeaderDoesNotRenewOverItsSuccessor(t *testing.T) {
+	g := gomega.NewWithT(t)
+	l := newLock(&fakeLease{holder: "another"})
+	renew(t, l)
+	_, _, _ = l.Get(t.Context())
+
+	g.Expect(l.Update(t.Context(), resourcelock.LeaderElectionRecord{})).To(gomega.MatchError(ErrReplaced))
+	term, _ := l.tenure.current()
+	g.Expect(term).To(gomega.BeNil())
+}
+
+func TestWaitingStartsAgainAfterAPauseButNotAfterARenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := gomega.NewWithT(t)
+		l := newLock(&fakeLease{})
+		start := time.Now()
+		waited := func() (elapsed time.Duration) {
+			renew(t, l)
+			Act(l.tenure.Context(), func(ctx context.Context) { elapsed = time.Since(Since(ctx, start)) })
+			return elapsed
+		}
+		g.Expect(waited()).To(gomega.BeZero())
+
+		<-time.After(validity / 2)
+		g.Expect(waited()).To(gomega.Equal(validity / 2))
+
+		<-time.After(time.Hour)
+		g.Expect(waited()).To(gomega.BeZero())
+		g.Expect(Since(t.Context(), start)).To(gomega.Equal(start), "without leader election")
+	})
+}
+
 func TestStandbySeesARenewalAfterAnOutage(t *testing.T) {
 	g := gomega.NewWithT(t)
 	lease := &fakeLease{holder: "another"}

@@ -26,7 +26,7 @@ type lock struct {
 	// onReplaced is called when the Lease no longer names this replica, after it once did.
 	onReplaced func()
 
-	hasLed bool
+	hasLed, isReplaced bool
 	// failures counts the requests that the API server did not serve.
 	failures int
 }
@@ -44,6 +44,7 @@ func (l *lock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []b
 	}
 
 	if l.hasLed && record.HolderIdentity != l.Identity() {
+		l.isReplaced = true
 		l.tenure.end()
 		l.onReplaced()
 		return nil, nil, ErrReplaced
@@ -63,6 +64,11 @@ func (l *lock) Update(ctx context.Context, record resourcelock.LeaderElectionRec
 
 // hold sends a write that acquires or renews the Lease.
 func (l *lock) hold(write func() error) error {
+	// The elector has not seen the new holder, and would renew over it with the resourceVersion that Get has read.
+	if l.isReplaced {
+		return ErrReplaced
+	}
+
 	sent := time.Now()
 	if err := write(); err != nil {
 		l.failures++

@@ -30,7 +30,10 @@ type Tenure struct {
 // NewTenure returns a Tenure whose first term has not begun.
 func NewTenure() *Tenure { return &Tenure{next: make(chan struct{})} }
 
-type tenureKey struct{}
+type (
+	tenureKey    struct{}
+	termStartKey struct{}
+)
 
 // Context returns the context from which a manager must derive those of its controllers.
 func (t *Tenure) Context() context.Context {
@@ -50,7 +53,7 @@ func (t *Tenure) extend(until time.Time) {
 	}
 
 	log.Log.Info("Holding the Lease, and reconciling")
-	t.term, t.cancel = context.WithCancel(context.Background())
+	t.term, t.cancel = context.WithCancel(context.WithValue(context.Background(), termStartKey{}, time.Now()))
 	t.expiry = time.AfterFunc(time.Until(until), func() { t.current() })
 	close(t.next)
 	t.next = make(chan struct{})
@@ -106,13 +109,22 @@ func Act(ctx context.Context, work func(context.Context)) (completed bool) {
 		return false
 	}
 
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(context.WithValue(ctx, termStartKey{}, term.Value(termStartKey{})))
 	defer cancel()
 	stop := context.AfterFunc(term, cancel)
 	defer stop()
 
 	work(ctx)
 	return term.Err() == nil
+}
+
+// Since returns the later of start and the beginning of the term in which Act has passed ctx to its work. A paused
+// leader observes and attempts nothing, so a period of waiting that ends in a loss must start again with each term.
+func Since(ctx context.Context, start time.Time) time.Time {
+	if began, isElected := ctx.Value(termStartKey{}).(time.Time); isElected && began.After(start) {
+		return began
+	}
+	return start
 }
 
 // Only returns a reconciler that calls r only during a term. A reconcile that a pause has delayed or cancelled is

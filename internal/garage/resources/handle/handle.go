@@ -40,6 +40,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
+	"github.com/holdfast-dev/holdfast/internal/kit/leader"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -93,7 +94,7 @@ func (r reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageCluste
 		return reconcile.Result{}, nil
 	}
 
-	started := r.started()
+	started := leader.Since(ctx, r.started())
 	users, err := r.listUsers(ctx, cluster)
 	if err != nil {
 		return outcome.Result(outcome.Failed(err))

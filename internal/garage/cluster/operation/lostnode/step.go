@@ -98,7 +98,7 @@ func buildInput(
 		Retention:       retention,
 		BlockedOffloads: findBlockedOffloads(ctx, env, snap),
 		Permitted:       env.AutomaticRecovery,
-		Started:         env.RecoveryStart.Time(env.Clock.Now()),
+		Started:         env.RecoveryStart.Time(ctx, env.Clock.Now()),
 		Now:             env.Clock.Now(),
 	}
 	in.WithoutSpareVolume = findWithoutSpareVolume(ctx, env.Live, spares, in)

@@ -89,7 +89,7 @@ func (a Actor) observe(ctx context.Context, snap observe.Snapshot) Input {
 		Input:     removal.NewInput(snap, a.NoSystemUser),
 		Volumes:   map[string]fact.Fact[localvolume.Location]{},
 		Permitted: a.Permitted,
-		Started:   a.Start.Time(a.Clock.Now()),
+		Started:   a.Start.Time(ctx, a.Clock.Now()),
 		Stopped:   a.Stopped,
 	}
 
