@@ -79,6 +79,10 @@ const maxQueuedReplies = 1024
 // Broadcast sends a request and passes each reply to receive, until receive returns true or the request times out. It
 // returns an error only if there is no reply.
 func Broadcast(ctx context.Context, conn *nats.Conn, subject string, body []byte, receive func([]byte) bool) error {
+	if err := ctx.Err(); err != nil { // publishing takes no context, and a paused leader must change nothing
+		return fmt.Errorf("sending the request: %w", err)
+	}
+
 	ctx, cancel := latency.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
