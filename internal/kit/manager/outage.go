@@ -51,6 +51,24 @@ func newWhenAvailable(ctx context.Context, cluster *rest.Config, o Options) (man
 	}
 }
 
+// errSetupInterrupted means that the process must start again, because a setup cannot run twice.
+var errSetupInterrupted = errors.New("the API server was unavailable during the setup")
+
+// setupFailure returns the result of Run for the error of a setup. An API server that has lost etcd still serves its
+// discovery documents, so the setup can be the first to notice an outage.
+func setupFailure(ctx context.Context, err error) error {
+	if !isUnavailable(err) {
+		return err
+	}
+
+	select {
+	case <-ctx.Done():
+		return nil // the process was asked to stop
+	case <-time.After(outagePollInterval):
+		return fmt.Errorf("%w: %w", errSetupInterrupted, err)
+	}
+}
+
 // isUnavailable reports whether err means that the API server is absent or overloaded, and not that it has refused.
 func isUnavailable(err error) bool {
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {

@@ -33,8 +33,8 @@ func Main(program string, run func(ctx context.Context, args []string) error) {
 	}
 
 	err := run(ctx, args)
-	if errors.Is(err, leader.ErrReplaced) && ctx.Err() == nil {
-		log.Log.Info("Another replica has become the leader. Starting again as a standby")
+	if (errors.Is(err, leader.ErrReplaced) || errors.Is(err, errSetupInterrupted)) && ctx.Err() == nil {
+		log.Log.Info("Starting again as a standby", "cause", err)
 		err = startAgain()
 	}
 	if err != nil {
@@ -74,7 +74,7 @@ func Run(ctx context.Context, o Options, setup func(manager.Manager) error) erro
 		return err
 	}
 	if err := setup(mgr); err != nil {
-		return err
+		return setupFailure(ctx, err)
 	}
 	return mgr.Start(ctx)
 }
