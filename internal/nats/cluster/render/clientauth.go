@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // The connection types of nats-server.
@@ -120,7 +121,7 @@ func WithClientCAs(from *corev1.ConfigMap, replace func(listener string, trusted
 	}
 
 	var settings object
-	if err := kjson.Unmarshal([]byte(from.Data[ConfigKey]), &settings); err != nil || settings == nil {
+	if err := kjson.Unmarshal(natsconf.JSON(from.Data[ConfigKey]), &settings); err != nil || settings == nil {
 		return nil // no server runs such a file
 	}
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // An ExternalService is a rendered Service of type LoadBalancer or NodePort.
@@ -84,7 +85,7 @@ func ExposedListeners(cluster *v1beta1.NatsCluster, static *v1beta1.StaticAuth) 
 // ConfigAdmitsAnonymous reports whether nothing in a server's ConfigMap requires credentials on the listener.
 func ConfigAdmitsAnonymous(configMap *corev1.ConfigMap, listener string) bool {
 	var config object
-	if configMap == nil || kjson.Unmarshal([]byte(configMap.Data[ConfigKey]), &config) != nil {
+	if configMap == nil || kjson.Unmarshal(natsconf.JSON(configMap.Data[ConfigKey]), &config) != nil {
 		return true
 	}
 	return admitsAnonymous(listener, nil, config)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
 // Render, like every step of a reconcile, reads a JetStream without a volumeClaimTemplate as ephemeral. Package observe
@@ -44,7 +45,8 @@ func DisablesJetStream(configMap *corev1.ConfigMap) bool {
 	var parsed struct {
 		JetStream *jetStreamConfig `json:"jetstream"`
 	}
-	return configMap != nil && json.Unmarshal([]byte(configMap.Data[ConfigKey]), &parsed) == nil && parsed.JetStream == nil
+	return configMap != nil && json.Unmarshal(natsconf.JSON(configMap.Data[ConfigKey]), &parsed) == nil &&
+		parsed.JetStream == nil
 }
 
 // DefaultPVC returns the spec of a new cluster's PVCs.

@@ -8,10 +8,12 @@ import (
 
 	"github.com/nats-io/nats-server/v2/conf"
 	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
@@ -48,4 +50,11 @@ func TestKeyThatNeedsAnEscapeIsRefused(t *testing.T) {
 
 		gomega.NewWithT(t).Expect(err).To(gomega.MatchError(gomega.ContainSubstring("mappings has a key with a quote")), key)
 	}
+}
+
+func TestConfigWithAnEscapeIsReadBack(t *testing.T) {
+	text := natsconf.Encode(map[string]any{"client_advertise": "a\x1bb"})
+	config := &corev1.ConfigMap{Data: map[string]string{render.ConfigKey: string(text)}}
+
+	gomega.NewWithT(t).Expect(render.DisablesJetStream(config)).To(gomega.BeTrue())
 }
