@@ -164,14 +164,23 @@ func (s *State) Retained(imports jwt.Imports, signers keys.Signers) *jwt.Account
 		valid.Authorization = s.callout
 	}
 
-	retained := claims.Restrict(valid, s.Spec, false /* denyRoles */)
+	retained := s.restrict(valid, false /* denyRoles */)
 	if hasCallout { // a new callout ends the unchecked logins
 		retained.Authorization = s.callout
 	}
 	if !s.hasRoom(retained, claims.SigningKeys(retained)) {
-		return claims.Restrict(valid, s.Spec, true /* denyRoles */)
+		return s.restrict(valid, true /* denyRoles */)
 	}
 	return retained
+}
+
+// restrict is claims.Restrict, but keeps the monitoring exports that a system account has and does not turn off.
+func (s *State) restrict(valid *jwt.AccountClaims, denyRoles bool) *jwt.AccountClaims {
+	restricted := claims.Restrict(valid, s.Spec, denyRoles)
+	if enabled := s.MonitoringExports(); s.IsSystem && (enabled == nil || *enabled) {
+		restricted.Exports = claims.MonitoringExports(nil /* enabled */, valid)
+	}
+	return restricted
 }
 
 // hasRoom reports whether a JWT with the claims and signing keys can also hold the revocations.

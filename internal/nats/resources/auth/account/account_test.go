@@ -187,6 +187,29 @@ func TestRecover(t *testing.T) {
 	}
 }
 
+func TestInvalidSystemAccountKeepsButGainsNoMonitoringExports(t *testing.T) {
+	for name, tc := range map[string]struct {
+		enabled *bool
+		had     bool
+		want    int
+	}{
+		"adopted":    {had: true, want: 2},
+		"enabled":    {enabled: new(true), had: true, want: 2},
+		"turned on":  {enabled: new(true)},
+		"turned off": {enabled: new(false), had: true},
+	} {
+		object := &v1beta1.NatsSystemAccount{}
+		object.Spec.MonitoringExports = tc.enabled
+		s := &State{Account: refs.View(object), MaxSize: revocation.MaxJWT}
+		s.Current = jwt.NewAccountClaims(newKey(nkeys.PrefixByteAccount).Public)
+		s.Current.Exports = claims.MonitoringExports(&tc.had)
+
+		if got := s.Retained(nil, nil).Exports; len(got) != tc.want {
+			t.Errorf("%s: got %d exports, want %d", name, len(got), tc.want)
+		}
+	}
+}
+
 func TestUnknownStreamsBlockLikeExistingOnes(t *testing.T) {
 	const remains, failed = v1beta1.ReasonJetStreamDataRemains, v1beta1.ReasonObservationFailed
 	now := time.Now()
