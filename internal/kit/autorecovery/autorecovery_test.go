@@ -399,9 +399,9 @@ func TestGracePeriodDoesNotRunWithoutTheOperator(t *testing.T) {
 
 	var operator Start
 	c.Now = c.Now.Add(time.Hour)
-	c.Started = operator.Time(c.Now)
+	c.Started = operator.Time(t.Context(), c.Now)
 	c.Expect(c.run(DefaultGracePeriod)).To(gomega.BeEmpty())
-	c.Expect(operator.Time(c.Now)).To(gomega.Equal(c.Started))
+	c.Expect(operator.Time(t.Context(), c.Now)).To(gomega.Equal(c.Started))
 	c.Expect(c.run(time.Minute)).To(gomega.Equal("Replace m0"))
 }
 
