@@ -74,13 +74,14 @@ func narrow(service corev1.ServiceSpec, spec v1beta2.GarageClusterSpec) corev1.S
 	wanted := ptr.Deref(ptr.Deref(spec.Network, v1beta2.NetworkSpec{}).Service, v1beta2.ServiceSpec{})
 	wantedType := corev1.ServiceType(cmp.Or(wanted.Type, v1beta2.ServiceTypeClusterIP))
 	isWider := slices.Index(serviceTypes, service.Type) > slices.Index(serviceTypes, wantedType)
+	// An invalid range admits no client, and must not keep a removed one open.
+	sources := slices.DeleteFunc(slices.Clone(wanted.LoadBalancerSourceRanges), isInvalidRange)
 	switch {
 	case isWider: // the API server clears the other fields that belong to the old type
 		service.Type = wantedType
 		service.LoadBalancerSourceRanges = nil
-	case service.Type == corev1.ServiceTypeLoadBalancer &&
-		withdrawsSources(service.LoadBalancerSourceRanges, wanted.LoadBalancerSourceRanges):
-		service.LoadBalancerSourceRanges = wanted.LoadBalancerSourceRanges
+	case service.Type == corev1.ServiceTypeLoadBalancer && withdrawsSources(service.LoadBalancerSourceRanges, sources):
+		service.LoadBalancerSourceRanges = sources
 	}
 
 	isDisabled := map[string]bool{
@@ -93,16 +94,17 @@ func narrow(service corev1.ServiceSpec, spec v1beta2.GarageClusterSpec) corev1.S
 	return service
 }
 
+func isInvalidRange(text string) bool {
+	_, err := netip.ParsePrefix(text)
+	return err != nil
+}
+
 // withdrawsSources reports whether the wanted source ranges shut out a client that the live ones admit. An empty list
-// admits everyone. A list with an invalid range withdraws nothing, because its meaning is unknown.
+// admits everyone. The wanted ranges must be valid.
 func withdrawsSources(live, wanted []string) bool {
 	var allowed []netip.Prefix
 	for _, text := range wanted {
-		prefix, err := netip.ParsePrefix(text)
-		if err != nil {
-			return false
-		}
-		allowed = append(allowed, prefix)
+		allowed = append(allowed, netip.MustParsePrefix(text))
 	}
 
 	isWithdrawn := func(text string) bool {

@@ -17,7 +17,7 @@ func TestBlockedEditChangesSourceRangesOnlyToWithdrawOne(t *testing.T) {
 		"added":       {live: "10.0.0.0/8", spec: "10.0.0.0/8 fd00::/8", want: "10.0.0.0/8"},
 		"larger":      {live: "10.0.0.0/8", spec: "0.0.0.0/0", want: "10.0.0.0/8"},
 		"no ranges":   {live: "10.0.0.0/8", want: "10.0.0.0/8"},
-		"mistyped":    {live: "10.0.0.0/8 fd00::/8", spec: "10.0.0.0/88 fd00::/8", want: "10.0.0.0/8 fd00::/8"},
+		"mistyped":    {live: "10.0.0.0/8 fd00::/8", spec: "10.0.0.0/88 fd00::/8", want: "fd00::/8"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			live := corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, LoadBalancerSourceRanges: strings.Fields(c.live)}
