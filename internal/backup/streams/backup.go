@@ -218,7 +218,7 @@ func (s *capture) assess(ctx context.Context) error {
 	s.item = s.blank
 	s.archive.summarize(&s.item)
 	err := s.client.checkLoss(ctx, s.archive, s.before, &s.item, s.base)
-	for _, key := range []string{restoringKey, incompleteKey} {
+	for _, key := range []string{restoringKey, metadataIncomplete} {
 		if s.archive.Config.child("metadata")[key] != nil {
 			s.item.MarkUnfinished("its restore has not finished. To keep it as it is, remove " + key + " from its metadata")
 		}

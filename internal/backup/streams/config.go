@@ -23,7 +23,7 @@ func (r *Restore) config(archived object, current *description) object {
 	config["max_msg_size"] = unlimited // the stream may have messages from before its limit was lowered
 	metadata := r.removeOwner(config)
 	delete(metadata, restoredKey)
-	delete(metadata, incompleteKey)
+	delete(metadata, metadataIncomplete)
 	metadata[restoringKey] = r.ID
 	metadata[metadataCopy] = r.copyID()
 	if r.isRenamed() {

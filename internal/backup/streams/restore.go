@@ -24,8 +24,8 @@ const (
 	restoringKey = "backup.holdfast.dev/restoring"
 	// restoredKey replaces restoringKey when the stream is complete.
 	restoredKey = "backup.holdfast.dev/restored"
-	// incompleteKey replaces restoringKey when the restore has ended, and the stream lacks something.
-	incompleteKey = "backup.holdfast.dev/incomplete"
+	// metadataIncomplete replaces restoringKey when the restore has ended, and the stream lacks something.
+	metadataIncomplete = "backup.holdfast.dev/incomplete"
 	// metadataCopy identifies the archive, so that another restore of it can continue where this one has ended.
 	metadataCopy = "backup.holdfast.dev/copy"
 
@@ -512,7 +512,7 @@ func (r *Restore) finish(ctx context.Context, limits object, isComplete bool) er
 		if isComplete {
 			metadata[restoredKey] = r.ID
 		} else {
-			metadata[incompleteKey] = r.ID
+			metadata[metadataIncomplete] = r.ID
 		}
 		current.Config["metadata"] = metadata
 		current.Config["max_msg_size"] = cmp.Or(limits.number("max_msg_size"), unlimited)

@@ -37,17 +37,17 @@ func Differences(current, declared Config) []string {
 	return Diff(current.OwnedBy(owner), current.With(keepingIncomplete(current, declared)).OwnedBy(owner))
 }
 
-// incompleteKey is in the metadata of a stream that a restore has left incomplete. Its backups are then partial.
-const incompleteKey = restorePrefix + "incomplete"
+// metadataIncomplete marks a stream that a restore has left incomplete. Its backups are then partial.
+const metadataIncomplete = restorePrefix + "incomplete"
 
-// keepingIncomplete returns declared with the incompleteKey of current, which declared metadata would otherwise remove.
+// keepingIncomplete returns declared with the metadataIncomplete of current, which declared metadata would remove.
 func keepingIncomplete(current, declared Config) Config {
-	record := current.metadataWithout()[incompleteKey]
+	record := current.metadataWithout()[metadataIncomplete]
 	if record == nil || declared["metadata"] == nil {
 		return declared
 	}
 	metadata := declared.metadataWithout()
-	metadata[incompleteKey] = record
+	metadata[metadataIncomplete] = record
 	return declared.With(Config{"metadata": metadata})
 }
 
