@@ -258,6 +258,10 @@ linters:
       - path: ^api/backup/
         linters: [kubeapilinter]
         text: "(optional|required)fields: .* has a valid zero value|(Sources\\.NATS|Inventory\\.Copies) is an array|nophase: "
+      # A restore's listObjects is a pointer because its presence makes the dry run list objects.
+      - path: ^api/backup/
+        linters: [kubeapilinter]
+        text: field HoldfastRestoreSpec\.ListObjects does not allow the zero value
       # These fields have the shapes that they have in the Gateway API and in a Service. Empty claimNames are unset.
       - path: ^api/garage/
         linters: [kubeapilinter]

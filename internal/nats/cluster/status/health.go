@@ -198,6 +198,18 @@ func (r Report) hasStalled(server observe.Server) bool {
 	return r.Settled.Excusing(r.Cluster.Status.DamagedStreams).IgnoringDisputes().SettledExcept(isLeaving)
 }
 
+// awaitedServers returns those of the named servers that neither serve nor were given up, or else all of them.
+func awaitedServers(r Report, names []string) []string {
+	servers := r.snapshot().Known()
+	awaited := lists.Filter(names, func(name string) bool {
+		return !servers.Get(name).IsServing() && !observe.IsGivenUp(r.Cluster, name)
+	})
+	if len(awaited) == 0 {
+		return names
+	}
+	return awaited
+}
+
 // serverRemedies returns the remedies for the first of the servers that cannot start, or else for the first one. It
 // skips a server that was given up if another is not ready, because the removal then waits for that one.
 func serverRemedies(r Report, names []string) []wait.Remedy {
@@ -208,13 +220,7 @@ func serverRemedies(r Report, names []string) []wait.Remedy {
 
 	servers := r.snapshot().Known()
 	namespace := r.Cluster.Namespace
-	candidates := lists.Filter(names, func(name string) bool {
-		return !servers.Get(name).IsServing() && !observe.IsGivenUp(r.Cluster, name)
-	})
-	if len(candidates) == 0 {
-		candidates = names
-	}
-
+	candidates := awaitedServers(r, names)
 	stuck := slices.IndexFunc(candidates, func(name string) bool { return podStuck(servers.Get(name)) })
 	server := servers.Get(candidates[max(stuck, 0)])
 

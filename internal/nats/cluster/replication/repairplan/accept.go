@@ -213,6 +213,15 @@ func (r Request) sides(d v1beta1.DamagedStream) (keep, rebuild []string) {
 	return replicas.Copyable(d, d.Intact), slices.Clone(d.Damaged)
 }
 
+// intactMayLeadConsumers reports whether the report alone is reason enough to have an intact replica lead the
+// stream's consumers.
+func intactMayLeadConsumers(d v1beta1.DamagedStream, now replicas.Group) bool {
+	isProven := d.Reason == v1beta1.ReasonMessagesMissing && len(d.Scans) > 0
+	isMajority := d.Reason != v1beta1.ReasonFilesDamaged && 2*len(d.Intact) > now.Size
+	isInterest := slices.ContainsFunc(now.Replicas, func(r replicas.Replica) bool { return r.Rules.FollowConsumers })
+	return isProven || isMajority || (isInterest && replicas.IsSuspected(d))
+}
+
 // LeaderMoves returns the consumers whose leader should move to a server. An empty name stands for the stream.
 // There is no such server unless the scans, the counts of a majority or the user have chosen it. Without that, the
 // fuller replica of a suspected stream leads only the stream, because copies and backups read its leader. That of
@@ -220,10 +229,7 @@ func (r Request) sides(d v1beta1.DamagedStream) (keep, rebuild []string) {
 // they receive no acknowledged message again from a replica that has missed its deletion.
 func LeaderMoves(d v1beta1.DamagedStream, now replicas.Group, j *v1beta1.RepairStatus) (to string, consumers []string) {
 	good := d.Intact
-	isProven := d.Reason == v1beta1.ReasonMessagesMissing && len(d.Scans) > 0
-	isMajority := d.Reason != v1beta1.ReasonFilesDamaged && 2*len(d.Intact) > now.Size
-	isInterest := slices.ContainsFunc(now.Replicas, func(r replicas.Replica) bool { return r.Rules.FollowConsumers })
-	trusted := isProven || isMajority || (isInterest && replicas.IsSuspected(d))
+	trusted := intactMayLeadConsumers(d, now)
 	for _, g := range ptr.Deref(j, v1beta1.RepairStatus{}).Groups {
 		if g.GroupReference == d.GroupReference {
 			good = g.Keep

@@ -126,16 +126,16 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 	steps.Note(preview.Wait, delay.Wait.Cause)
 	steps.Note(preview.Caution, delay.Warning)
 
-	switch {
-	case next.Action == lifecycle.Create:
+	switch next.Action {
+	case lifecycle.Create:
 		creation, err := s.describeCreation(ctx, next.Desired)
 		if err != nil {
 			return nil, err
 		}
 		steps.Note(preview.Create, creation)
-	case next.Action == lifecycle.Recreate:
+	case lifecycle.Recreate:
 		steps.Note(preview.Replace, s.Title()+" is recreated and loses its position")
-	case next.Action == lifecycle.Import:
+	case lifecycle.Import:
 		steps.Note(preview.Adopt, s.Title()+" keeps its configuration")
 	default:
 		if next.Adopts {
