@@ -73,7 +73,11 @@ func (l *lab) planOf(edit func(*v1beta1.NatsClusterSpec)) string {
 	operator := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "operator", Labels: labels}}
 	operator.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 	operator.Spec.Template.Labels = labels
-	operator.Spec.Template.Spec.Containers = []corev1.Container{{Name: "controller", Image: "controller:1"}}
+	operator.Spec.Template.Spec.Containers = []corev1.Container{{
+		Name: "controller", Image: "controller:1",
+		// Other tests share the API server, and their plugin would report that this operator is not running.
+		Args: []string{"--watch-namespaces=" + l.Namespace},
+	}}
 	l.Add(operator)
 
 	cluster := withJetStream("demo", 3)
