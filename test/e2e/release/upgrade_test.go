@@ -63,6 +63,9 @@ func TestUpgradeKeepsTheReleasedInstallation(t *testing.T) {
 	f.loseData()
 	g.Expect(inventory.Diff(before, f.inventory())).To(gomega.And(
 		gomega.ContainSubstring("missing garage/bucket/data/"), gomega.ContainSubstring("stream/orders/messages")))
+	selected := f.Run("kubectl holdfast restore nightly --timeout=10m --bucket garage/data --only-missing " +
+		"--key entry-1 --key entry-2 --key entry-3")
+	g.Expect(selected).To(gomega.MatchRegexp(`Objects restored from run \S+: 3\.`))
 	f.Run("kubectl holdfast restore nightly --timeout=10m --bucket garage/data --stream orders/orders " +
 		"--overwrite garage/data --overwrite orders/orders")
 	f.awaitResources()
