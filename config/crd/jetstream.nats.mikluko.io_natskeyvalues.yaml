@@ -33,6 +33,14 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Synced")].reason
       name: Reason
       type: string
+    - jsonPath: .status.server.messages
+      name: Messages
+      priority: 1
+      type: integer
+    - jsonPath: .status.server.bytes
+      name: Size
+      priority: 1
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date

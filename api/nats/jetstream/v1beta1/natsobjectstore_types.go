@@ -13,6 +13,8 @@ import (
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
 // +kubebuilder:printcolumn:name="Synced",type=string,JSONPath=`.status.conditions[?(@.type=="Synced")].status`
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Synced")].reason`
+// +kubebuilder:printcolumn:name="Messages",type=integer,JSONPath=`.status.server.messages`,priority=1
+// +kubebuilder:printcolumn:name="Size",type=string,JSONPath=`.status.server.bytes`,priority=1
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:validation:XValidation:rule="(has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec.name) ? oldSelf.spec.name : self.metadata.name)",message="spec.name is immutable"
 // +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.storage) || !has(self.spec.storage) || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.storage == 'Memory') == (has(oldSelf.status.server.immutableFields) && 'storage' in oldSelf.status.server.immutableFields) : !(self.spec.storage == 'Memory') || self.spec.adoptionPolicy != 'Never')",message="storage is immutable",fieldPath=".spec.storage"
