@@ -158,6 +158,10 @@ func (s *Session) GarageAdmin(ctx context.Context, cluster client.ObjectKey) (ga
 		return garageconnect.Connection{}, err
 	}
 	pool := garageconnect.NewPool(s, s, s.Dialer(cluster.Namespace).Transport())
+	if s.garagePools != nil {
+		shared, _ := s.garagePools.LoadOrStore(cluster.Namespace, pool)
+		pool = shared.(*garageconnect.Pool)
+	}
 	return pool.Connect(ctx, target.Cluster)
 }
 

@@ -33,12 +33,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
-// The client-side rate limit for requests to the API server.
-const (
-	requestsPerSecond = 50
-	requestBurst      = 300
-)
-
 // Lasting is the field manager of an annotation that must stay. Flux removes those that kubectl has set.
 const Lasting = client.FieldOwner("flux-client-side-apply")
 
@@ -99,13 +93,14 @@ type Session struct {
 
 	tunnels *sync.Map // Pod UID to *tunnel
 	guard   *guard    // nil unless the session is read-only
+	// garagePools maps a namespace to its *garageconnect.Pool. It is nil unless the session is a snapshot.
+	garagePools *sync.Map
 }
 
 // New returns a session. The caller must close it.
 func New(config *rest.Config, namespace string) (*Session, error) {
 	config = rest.CopyConfig(config)
-	config.QPS = requestsPerSecond
-	config.Burst = requestBurst
+	config.QPS = -1 // commands bound their concurrency, and the API server has its own flow control
 	c, err := client.NewWithWatch(config, client.Options{Scheme: Scheme, FieldOwner: "kubectl-holdfast"})
 	if err != nil {
 		return nil, err

@@ -81,16 +81,21 @@ type Planner struct {
 	input []*unstructured.Unstructured
 	// commit is empty in the preview of a single object.
 	commit commit
+	// nats has the connections that all previews of a plan share.
+	nats *connect.Pool
 	// listed caches the result of buckets.
 	listed map[string][]garagev1beta1.GarageBucket
 }
 
 // Plan returns the predictions for manifests that are applied together. They can refer to each other, in any order.
 func (p Planner) Plan(ctx context.Context, manifests []*unstructured.Unstructured) ([]Object, error) {
-	p.Session = p.Session.ReadOnly()
+	p.Session = p.Session.Snapshot()
 	p.input = manifests
 	p.listed = map[string][]garagev1beta1.GarageBucket{}
 	p.commit = newCommit(p.Session.Client)
+	p.connect()
+	defer p.nats.Close()
+
 	objects := make([]Object, len(manifests))
 	var first, consumers []func() error
 	for i, manifest := range manifests {
@@ -124,6 +129,12 @@ func (p Planner) Plan(ctx context.Context, manifests []*unstructured.Unstructure
 		}
 	}
 	return objects, nil
+}
+
+// connect makes all later previews share their reads and connections. The caller must close p.nats.
+func (p *Planner) connect() {
+	p.Session = p.Session.Snapshot()
+	p.nats = p.Session.NATSConnections(overlay{Client: p.Session, commit: p.commit})
 }
 
 // submit validates a manifest, and returns what the API server would store. It returns nil if the object's steps are

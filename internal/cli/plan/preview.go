@@ -63,7 +63,11 @@ func toTyped(object *unstructured.Unstructured) (client.Object, error) {
 
 // Preview runs the decisions of the object's controller. It returns no steps for kinds that have no preview.
 func (p Planner) Preview(ctx context.Context, object client.Object) (steps preview.Steps, err error) {
-	p.Session = p.Session.ReadOnly()
+	if p.nats == nil {
+		p.connect()
+		defer p.nats.Close()
+	}
+
 	c := &kube.DryRun{Client: overlay{Client: p.Session, commit: p.commit, self: object}}
 	switch object := object.(type) {
 	case *natscluster.NatsCluster:
@@ -100,10 +104,8 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		steps, err = discard.Preview(ctx, c, object)
 	case *natsjetstream.NatsStream, *natsjetstream.NatsConsumer, *natsjetstream.NatsKeyValue,
 		*natsjetstream.NatsObjectStore:
-		pool := p.Session.NATSConnections(c)
-		defer pool.Close()
 		id := p.Session.OwnerID(ctx, kube.JetStreamController, object.GetNamespace())
-		steps = jetstreamcontroller.Preview(ctx, c, pool, id, p.site(ctx), p.commit, object)
+		steps = jetstreamcontroller.Preview(ctx, c, p.nats, id, p.site(ctx), p.commit, object)
 	}
 
 	if skipped := c.Skipped(); skipped != nil {
