@@ -23,6 +23,7 @@ spec:
       dyn({
         'auth.nats.mikluko.io/accept-history-loss': {'kinds': '', 'typo': '/accept-hi|tory-loss$'},
         'auth.nats.mikluko.io/accept-key-loss': {'kinds': 'NatsOperator, NatsSystemAccount, NatsAccount', 'typo': '/accept-|ey-loss$'},
+        'auth.nats.mikluko.io/accept-revocation-loss': {'kinds': 'NatsOperator', 'typo': '/accept-revo|cation-loss$'},
         'auth.nats.mikluko.io/accept-stream-access-loss': {'kinds': 'NatsAccount', 'typo': '/accept-strea|-access-loss$'},
         'auth.nats.mikluko.io/force-unencrypted-callout': {'kinds': 'NatsAccount', 'typo': '/force-unencr|pted-callout$'},
         'backup.holdfast.dev/accept-copy-loss': {'kinds': 'HoldfastBackupSchedule', 'typo': '/accept-c|opy-loss$'},

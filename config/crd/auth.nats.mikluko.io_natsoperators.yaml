@@ -24,6 +24,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
+    - jsonPath: .status.conditions[?(@.type=="Connected")].status
+      name: Connected
+      type: string
     - jsonPath: .status.publicKey
       name: Public Key
       priority: 1
@@ -55,7 +58,8 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec selects the keys and the system account.
+            description: spec selects the keys, the system account and the connection
+              to the servers.
             properties:
               jwt:
                 description: |-
@@ -162,6 +166,28 @@ spec:
                 required:
                 - name
                 type: object
+              systemConnectionRef:
+                description: |-
+                  systemConnectionRef names the NatsConnection through which the controller sends account JWTs and revocations. It
+                  must log in to the system account with the preset auth-controller. Defaults to the auth controller's
+                  --system-connection flag. Mutable. If the new connection reaches other servers, revocations stay incomplete until
+                  the earlier servers are given up.
+                properties:
+                  name:
+                    description: name is the object's name.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: |-
+                      namespace is the object's namespace. Defaults to the namespace of the referring object. Any other namespace must
+                      allow the reference with a NatsReferenceGrant.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
             required:
             - systemAccountRef
             type: object
@@ -179,8 +205,8 @@ spec:
             properties:
               conditions:
                 description: |-
-                  conditions include Ready, ReferencesResolved, RetiringKeysInUse, RevocationsUnrecovered, HistoryLost and
-                  OrphanedKeys.
+                  conditions include Ready, Connected, ReferencesResolved, RetiringKeysInUse, RevocationsUnrecovered, HistoryLost
+                  and OrphanedKeys.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -355,6 +381,43 @@ spec:
                 - name
                 - publicKey
                 type: object
+              systemConnections:
+                description: |-
+                  systemConnections lists the connections that have reached servers which trust this NATS operator. It has more than
+                  one entry while the servers of an earlier connection miss revocations.
+                items:
+                  description: SystemConnection is a NatsConnection whose servers
+                    may have the accounts of a NATS operator.
+                  properties:
+                    name:
+                      description: name is the NatsConnection's name.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    namespace:
+                      description: namespace is the NatsConnection's namespace.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    serverIDs:
+                      description: |-
+                        serverIDs identifies up to 8 server processes that the connection has reached. Another connection that reaches one
+                        of them replaces this entry.
+                        This field is internal.
+                      items:
+                        maxLength: 56
+                        minLength: 1
+                        type: string
+                      maxItems: 8
+                      type: array
+                      x-kubernetes-list-type: atomic
+                  required:
+                  - name
+                  - namespace
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: atomic
               waits:
                 description: waits lists what the resource is waiting for, and whether
                   the user must act.

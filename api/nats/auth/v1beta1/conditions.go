@@ -8,6 +8,8 @@ const (
 	ConditionStalled = "Stalled"
 	// ConditionReferencesResolved is False when a reference is denied or its target is missing.
 	ConditionReferencesResolved = "ReferencesResolved"
+	// ConditionConnected is True when a NatsOperator's system connection reaches the servers that have its accounts.
+	ConditionConnected = "Connected"
 	// ConditionDistributed is True when every known server has the current account JWT.
 	ConditionDistributed = "Distributed"
 	// ConditionRetiringKeysInUse is True while a managed JWT depends on a retiring key.
@@ -110,8 +112,12 @@ const (
 	ReasonNoGrant = "NoGrant"
 )
 
-// Reasons of Distributed and RevocationsUnrecovered.
+// Reasons of Connected, Distributed and RevocationsUnrecovered.
 const (
+	// ReasonConnected means that the system connection reaches servers that trust the NATS operator.
+	ReasonConnected = "Connected"
+	// ReasonSystemConnectionChanged means that the servers of an earlier system connection no longer get revocations.
+	ReasonSystemConnectionChanged = "SystemConnectionChanged"
 	// ReasonAllServersCurrent means that every known server has the JWT.
 	ReasonAllServersCurrent = "AllServersCurrent"
 	// ReasonServersBehind means that a server has not confirmed the JWT.

@@ -13,6 +13,7 @@ import (
 // +kubebuilder:resource:path=natsoperators,singular=natsoperator,scope=Namespaced,categories=holdfast;nats
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
+// +kubebuilder:printcolumn:name="Connected",type=string,JSONPath=`.status.conditions[?(@.type=="Connected")].status`
 // +kubebuilder:printcolumn:name="Public Key",type=string,JSONPath=`.status.publicKey`,priority=1
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 type NatsOperator struct {
@@ -21,7 +22,7 @@ type NatsOperator struct {
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// spec selects the keys and the system account.
+	// spec selects the keys, the system account and the connection to the servers.
 	// +required
 	Spec NatsOperatorSpec `json:"spec,omitzero"`
 	// status is the observed state.
@@ -46,6 +47,12 @@ type NatsOperatorSpec struct {
 	// system account.
 	// +required
 	SystemAccountRef natsv1beta1.ObjectReference `json:"systemAccountRef,omitzero"`
+	// systemConnectionRef names the NatsConnection through which the controller sends account JWTs and revocations. It
+	// must log in to the system account with the preset auth-controller. Defaults to the auth controller's
+	// --system-connection flag. Mutable. If the new connection reaches other servers, revocations stay incomplete until
+	// the earlier servers are given up.
+	// +optional
+	SystemConnectionRef natsv1beta1.ObjectReference `json:"systemConnectionRef,omitzero"`
 	// keys selects existing seeds. By default, the controller generates an identity and one signing key.
 	// +optional
 	Keys *Keys `json:"keys,omitempty"`
@@ -60,8 +67,8 @@ type NatsOperatorSpec struct {
 // NatsOperatorStatus contains the public keys and JWTs of a NATS operator.
 // +kubebuilder:validation:MinProperties=1
 type NatsOperatorStatus struct {
-	// conditions include Ready, ReferencesResolved, RetiringKeysInUse, RevocationsUnrecovered, HistoryLost and
-	// OrphanedKeys.
+	// conditions include Ready, Connected, ReferencesResolved, RetiringKeysInUse, RevocationsUnrecovered, HistoryLost
+	// and OrphanedKeys.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
@@ -102,6 +109,35 @@ type NatsOperatorStatus struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=8192
 	DeletedAccounts []DeletedAccount `json:"deletedAccounts,omitempty"`
+	// systemConnections lists the connections that have reached servers which trust this NATS operator. It has more than
+	// one entry while the servers of an earlier connection miss revocations.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	SystemConnections []SystemConnection `json:"systemConnections,omitempty"`
+}
+
+// SystemConnection is a NatsConnection whose servers may have the accounts of a NATS operator.
+type SystemConnection struct {
+	// namespace is the NatsConnection's namespace.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Namespace string `json:"namespace,omitempty"`
+	// name is the NatsConnection's name.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	Name string `json:"name,omitempty"`
+	// serverIDs identifies up to 8 server processes that the connection has reached. Another connection that reaches one
+	// of them replaces this entry.
+	// This field is internal.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=8
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=56
+	ServerIDs []string `json:"serverIDs,omitempty"`
 }
 
 // SystemAccount describes the system account of a NATS operator.
