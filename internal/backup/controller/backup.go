@@ -237,12 +237,20 @@ func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 	b.recordOmissions(ctx, t)
 
 	// Each Job writes a run of its own, so that an interrupted one cannot alter it.
-	b.Status.StartedAt = b.now()
-	t.Run = b.Status.StartedAt.UTC().Format("20060102T150405Z") + "-" + digest.Of(b.Status.Job.Name)[:8]
+	started := b.Clock.Now()
+	b.Status.StartedAt = timeOf(started)
+	t.Run = runName(started, b.Status.Job.Name)
 	b.Status.Run = t.Run
 	t.Writer = string(b.of.UID)
 	t.Clusters = admittedClusters(owner.Site{Cluster: b.ClusterID, Via: b.of})
 	return nil
+}
+
+// runName returns the name of the run that a Job writes. Retention and restores order runs by name, and a small backup
+// takes less than a second, so the suffix starts with the milliseconds.
+func runName(started time.Time, job string) string {
+	milliseconds := started.Nanosecond() / int(time.Millisecond)
+	return fmt.Sprintf("%s-%03x%s", started.UTC().Format("20060102T150405Z"), milliseconds, digest.Of(job)[:5])
 }
 
 // issueCredentials adds each source to the task, or to those that are unavailable.

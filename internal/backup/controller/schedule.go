@@ -169,7 +169,7 @@ func (s *scheduler) backups(ctx context.Context) ([]v1alpha1.HoldfastBackup, err
 		return cmp.Or(backup.Status.StartedAt, &backup.CreationTimestamp).Time
 	}
 	slices.SortFunc(backups, func(a, b v1alpha1.HoldfastBackup) int {
-		return cmp.Or(began(a).Compare(began(b)), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(began(a).Compare(began(b)), cmp.Compare(a.Status.Run, b.Status.Run), cmp.Compare(a.Name, b.Name))
 	})
 	return backups, err
 }
