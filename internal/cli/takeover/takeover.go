@@ -60,11 +60,21 @@ type Plan struct {
 
 	// gitOpsRemedies are those that CheckGitOps has reported.
 	gitOpsRemedies []string
+	// refused is true if the only blocker is one from Refuse.
+	refused bool
 }
 
-// Block adds a blocker.
+// Block adds a blocker that the user can lift.
 func (p *Plan) Block(format string, args ...any) {
-	p.Blockers = append(p.Blockers, fmt.Sprintf(format, args...))
+	if !p.refused {
+		p.Blockers = append(p.Blockers, fmt.Sprintf(format, args...))
+	}
+}
+
+// Refuse sets a blocker that nothing can lift. It replaces all others, because work on those would be in vain.
+func (p *Plan) Refuse(format string, args ...any) {
+	p.Blockers = []string{fmt.Sprintf(format, args...)}
+	p.refused = true
 }
 
 // Note adds a note.
@@ -75,6 +85,11 @@ func (p *Plan) Note(format string, args ...any) {
 // Print writes everything except the manifests.
 func (p *Plan) Print(out *view.Printer) {
 	out.Heading("Takeover of " + p.Source)
+	if p.refused {
+		out.Field(view.Red, "Blocked", p.Blockers[0])
+		return
+	}
+
 	for i, step := range p.Steps {
 		if step.Final {
 			step.Name += ". From here on, there is no rollback"

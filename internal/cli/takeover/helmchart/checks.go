@@ -124,7 +124,9 @@ func (r *run) checkGarage(ctx context.Context, c *conversion, ready []*corev1.Po
 	}
 
 	garage := takeover.CheckGarage(ctx, members)
-	c.plan.Blockers = append(c.plan.Blockers, garage.Problems...)
+	for _, problem := range garage.Problems {
+		c.plan.Block("%s", problem)
+	}
 	if len(garage.Problems) > 0 {
 		return garage
 	}

@@ -201,7 +201,7 @@ func (c *conversion) convertDirectories() {
 	c.metadata = c.claimAt(metadata)
 	c.data = c.claimAt(data)
 	if c.metadata == "" || c.data == "" || c.metadata == c.data {
-		c.plan.Block("metadata_dir and data_dir are not each the root of one PVC. Only such a release can be taken over. " +
+		c.plan.Refuse("metadata_dir and data_dir are not each the root of one PVC. Only such a release can be taken over. " +
 			"Copy the buckets to a new GarageCluster instead")
 		return
 	}

@@ -63,7 +63,7 @@ func (r *run) begin(ctx context.Context, plan *takeover.Plan) error {
 	r.planCreation(release, result, first.SystemAccount)
 
 	r.helm().CheckRecords(plan, r.set, records)
-	r.checkStorage(release, result, plan)
+	r.checkStorage(release, result, plan) // its refusal replaces those of the conversion, which advise a backup
 	r.checkBudget(plan)
 	r.checkLockout(ctx, ready, result.Cluster, plan)
 	errs := []error{r.checkVolumes(ctx, plan), r.checkSelectors(ctx, result.Labels, plan), r.checkSurroundings(ctx, plan)}
@@ -283,7 +283,7 @@ func (r *run) checkLockout(
 
 func (r *run) checkStorage(release natsconvert.Release, result natsconvert.Result, plan *takeover.Plan) {
 	if result.DataClaim == "" {
-		plan.Block("The release stores no streams on PVCs, so it has no volume to take over. Create a NatsCluster with " +
+		plan.Refuse("The release stores no streams on PVCs, so it has no volume to take over. Create a NatsCluster with " +
 			"another name, and change the clients' URL")
 		return
 	}

@@ -30,7 +30,7 @@ func (c *conversion) convertServices() {
 		c.convertClientService(client)
 	}
 	if c.StatefulSet.Spec.ServiceName != headless {
-		c.plan.Block("The headless Service is not named %s, and a StatefulSet cannot change it. %s", headless, useBackup)
+		c.plan.Refuse("The headless Service is not named %s, and a StatefulSet cannot change it. %s", headless, useBackup)
 	}
 
 	for _, service := range c.Services {

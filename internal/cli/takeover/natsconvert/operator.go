@@ -105,7 +105,7 @@ func (c *conversion) convertResolver(config *section) {
 	case claim != "" && claim != c.DataClaim && inVolume == "":
 		c.ResolverClaim = claim
 	case claim == "" || claim != c.DataClaim || inVolume != "resolver":
-		c.plan.Block("resolver.dir is neither the root of its own PVC nor the directory resolver of the JetStream PVC. %s",
+		c.plan.Refuse("resolver.dir is neither the root of its own PVC nor the directory resolver of the JetStream PVC. %s",
 			useBackup)
 	}
 

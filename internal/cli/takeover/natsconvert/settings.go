@@ -85,7 +85,7 @@ func (c *conversion) convertConfig(config *section) {
 
 func (c *conversion) convertServer(config *section) {
 	if textOf(config.values[config.find("server_name")]) != podName {
-		c.plan.Block("The servers are not named after their Pods, and JetStream cannot rename a server. %s", useBackup)
+		c.plan.Refuse("The servers are not named after their Pods, and JetStream cannot rename a server. %s", useBackup)
 	}
 
 	config.discard("server_name")
@@ -136,7 +136,7 @@ func (c *conversion) checkPort(block *section, listener string, names ...string)
 
 func (c *conversion) convertRoutes(cluster *section) {
 	if cluster.exists() != (c.spec.Replicas > 1) {
-		c.plan.Block("A NatsCluster is one standalone server, or several in one cluster, but the release is neither. %s",
+		c.plan.Refuse("A NatsCluster is one standalone server, or several in one cluster, but the release is neither. %s",
 			useBackup)
 	}
 	if !cluster.exists() {
@@ -145,7 +145,7 @@ func (c *conversion) convertRoutes(cluster *section) {
 
 	c.checkPort(cluster, portRoutes, "port")
 	if name := cluster.text("name"); name != c.name {
-		c.plan.Block("The cluster is named %q and not %q like its StatefulSet, so it would refuse the new servers. %s",
+		c.plan.Refuse("The cluster is named %q and not %q like its StatefulSet, so it would refuse the new servers. %s",
 			name, c.name, useBackup)
 	}
 
@@ -244,7 +244,7 @@ func (c *conversion) convertStore(dir string) {
 		return
 	}
 	if inVolume != "" {
-		c.plan.Block("jetstream.store_dir is not the root of its PVC. %s", useBackup)
+		c.plan.Refuse("jetstream.store_dir is not the root of its PVC. %s", useBackup)
 	}
 
 	c.DataClaim = claim
@@ -268,7 +268,7 @@ func (c *conversion) convertStore(dir string) {
 			spec.Resources = pvc.Spec.Resources
 		}
 		if !ptr.Equal(pvc.Spec.StorageClassName, spec.StorageClassName) {
-			c.plan.Block("PVC %s has another StorageClass than that of the first server. %s", name, useBackup)
+			c.plan.Refuse("PVC %s has another StorageClass than that of the first server. %s", name, useBackup)
 		}
 	}
 
