@@ -8,8 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -17,7 +15,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
@@ -47,7 +44,7 @@ func (c *Cluster) checkBudgets(budgets []policyv1.PodDisruptionBudget, all []cor
 	coveredBy := map[string][]string{}
 	for i := range budgets {
 		budget := &budgets[i]
-		selected := selectPods(budget, all)
+		selected := pdb.Select(budget, all)
 		status := currentStatus(budget, selected)
 		var counted []string
 		for _, pod := range selected {
@@ -97,11 +94,6 @@ func (c *Cluster) wayOut(budget string) string {
 		return ". " + pdb.WayOut("spec.gateway.podDisruptionBudget")
 	}
 	return ""
-}
-
-func selectPods(budget *policyv1.PodDisruptionBudget, all []corev1.Pod) []corev1.Pod {
-	selector, err := metav1.LabelSelectorAsSelector(budget.Spec.Selector)
-	return lists.Filter(all, func(pod corev1.Pod) bool { return err == nil && selector.Matches(labels.Set(pod.Labels)) })
 }
 
 func ignoresBudgets(pod *corev1.Pod) bool {

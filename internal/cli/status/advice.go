@@ -141,7 +141,7 @@ func (m Member) hasFailedPod() bool { return m.hasFailed() && m.Pod != nil }
 // advise completes Next. Only the operator decides that the user must act: if the plugin sees a problem, it suggests
 // how to investigate instead of reporting that no action is needed.
 func (c *Cluster) advise() {
-	if len(c.Next) > 0 || len(wait.Remedies(c.Waits)) > 0 {
+	if len(c.Next) > 0 || len(remediesOf(c.Waits)) > 0 {
 		return
 	}
 	if !c.Idle() {

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -159,7 +160,12 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 	case isUnreadyHandle || health == nil:
 		return
 	case len(c.Members) > 0 && !slices.ContainsFunc(c.Members, servesReads):
-		c.Health = Unavailable // status.health is the last one that a node reported
+		// status.health is the last one that a node reported. A busy Garage can serve S3 while its Admin API times out.
+		if ptr.Deref(health.Available, false) && slices.ContainsFunc(c.Members, mayServe) {
+			c.Summary = "the operator cannot tell whether clients can work"
+		} else {
+			c.Health = Unavailable
+		}
 		return
 	case !ptr.Deref(health.Available, false):
 		c.Health = Unavailable
@@ -215,6 +221,14 @@ func (c *Cluster) setGarageService(cluster *v1beta2.GarageCluster) {
 
 // servesReads includes a node with a full disk, which is not ready although it responds.
 func servesReads(m Member) bool { return m.Ready || m.Full }
+
+// mayServe reports whether nothing but the operator's own requests suggests that the node is down.
+func mayServe(m Member) bool {
+	if m.Pod == nil {
+		return m.Object.(*v1beta1.GarageNode).Spec.External != nil
+	}
+	return m.Pod.DeletionTimestamp == nil && pods.Ready(m.Pod)
+}
 
 func hasBlockErrors(m Member) bool {
 	return m.Object.(*v1beta1.GarageNode).Status.Replication.BlockErrors > 0

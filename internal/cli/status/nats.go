@@ -99,6 +99,8 @@ func (c *Cluster) setNATSHealth(conditions []metav1.Condition, servers []v1beta1
 	switch {
 	case condition(conditions, v1beta1.ConditionReady).Reason == v1beta1.ReasonQuorumUnavailable:
 		c.Health = Unavailable
+	case condition(conditions, v1beta1.ConditionReady).Reason == v1beta1.ReasonObservationFailed:
+		c.Health = Unknown
 	case c.waitAt(observe.GateQuorum) != nil:
 		c.Health = Degraded
 	case settled.Status == metav1.ConditionTrue:

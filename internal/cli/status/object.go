@@ -133,7 +133,14 @@ func (o *Object) print(p *view.Printer) {
 		p.Field(view.Yellow, "Not ready", o.Message)
 	}
 
-	printOperations(p, operationsOf(o.Waits))
+	waits := slices.Clone(o.Waits)
+	for i, w := range waits {
+		if o.Grants != "" && lacksGrant(w) {
+			waits[i].Remedies = nil // it only tells how to get the manifest below
+		}
+	}
+
+	printOperations(p, operationsOf(waits))
 	p.Field(view.Yellow, "Warning", o.Warning)
 	for _, fact := range o.Facts {
 		p.Field(view.Plain, fact.Name, fact.Value)

@@ -33,7 +33,7 @@ type Operation struct {
 	Progress []string `json:"progress,omitempty"`
 	// Blocked is true if the causes need the user.
 	Blocked bool `json:"blocked"`
-	// Remedies are the ways to remove the causes, with the safest first. Only a blocked operation has any.
+	// Remedies are the ways to remove the causes, with the safest first.
 	Remedies []common.Remedy `json:"remedies,omitempty"`
 
 	// delegated is true if only other operations can end its causes.
@@ -55,7 +55,7 @@ func operationsOf(waits common.Waits) (all []Operation) {
 			Done:     int(w.Done),
 			Total:    int(w.Total),
 			Blocked:  w.NeedsUser,
-			Remedies: wait.Remedies(common.Waits{w}),
+			Remedies: remediesOf(common.Waits{w}),
 
 			delegated: true,
 		}
@@ -76,6 +76,20 @@ func operationsOf(waits common.Waits) (all []Operation) {
 		}
 	}
 	return all
+}
+
+// remediesOf returns the remedies to show. A planned change or a recovery usually goes on by itself, so its remedies
+// appear once it needs the user. What keeps an object from being reconciled is more often a mistake, such as a wrong
+// host name, so those remedies appear at once, unless they discard something.
+func remediesOf(waits common.Waits) []common.Remedy {
+	waits = slices.Clone(waits)
+	for i, w := range waits {
+		if w.Operation == wait.Reconcile && w.Deadline != nil && !w.NeedsUser {
+			waits[i].NeedsUser = true
+			waits[i].Remedies = lists.Filter(w.Remedies, func(r common.Remedy) bool { return !r.Discards })
+		}
+	}
+	return wait.Remedies(waits)
 }
 
 // placeFor returns the index after the last operation with the same remedies, or else the end.

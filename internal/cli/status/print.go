@@ -7,7 +7,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
-	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -90,20 +89,12 @@ func (r Resources) printProblems(p *view.Printer) {
 	}
 }
 
-// remediesOf returns the remedies of a resource. Those for a missing grant do not wait until the problem is overdue.
-func remediesOf(waits common.Waits) []common.Remedy {
-	if denied := lists.Find(waits, lacksGrant); denied != nil && !wait.NeedsUser(waits) {
-		return denied.Remedies
-	}
-	return wait.Remedies(waits)
-}
-
 // mergeProblems states once what several objects have in common. Those that need the user come first.
 func mergeProblems(problems []Problem) []Problem {
 	var urgent, others []Problem
 	names := map[string][]string{}
 	key := func(p Problem) string {
-		return fmt.Sprint(p.Ready, p.Message, wait.NeedsUser(p.Waits), wait.Remedies(p.Waits))
+		return fmt.Sprint(p.Ready, p.Message, wait.NeedsUser(p.Waits), remediesOf(p.Waits))
 	}
 
 	for _, problem := range problems {

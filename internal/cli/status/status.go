@@ -355,6 +355,9 @@ func (sys system) read(ctx context.Context, s *kube.Session, name string) ([]Clu
 		if err := sys.describe(ctx, s, &object, &c); err != nil {
 			return nil, err
 		}
+		if err := c.warnOfSecondBudget(ctx, s); err != nil {
+			return nil, err
+		}
 		if operator, found := kube.FindOperator(operators, sys.operator, c.Namespace); found && !operator.Available {
 			c.Health = Unknown
 			c.outdated = true

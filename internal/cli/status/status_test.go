@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nkeys"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -169,7 +170,8 @@ func sessionWith(t *testing.T, objects []client.Object) *kube.Session {
 	scheme := runtime.NewScheme() // not kube.Scheme, because the fake client adds Rook's kinds
 	if err := errors.Join(corev1.AddToScheme(scheme), appsv1.AddToScheme(scheme), v1beta1.AddToScheme(scheme),
 		v1beta2.AddToScheme(scheme), nats.AddToScheme(scheme), natsauth.AddToScheme(scheme),
-		natsjetstream.AddToScheme(scheme), natsv1beta1.AddToScheme(scheme), backup.AddToScheme(scheme)); err != nil {
+		natsjetstream.AddToScheme(scheme), natsv1beta1.AddToScheme(scheme), backup.AddToScheme(scheme),
+		policyv1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
 

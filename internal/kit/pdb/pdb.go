@@ -9,9 +9,13 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // State is the health of one member.
@@ -69,6 +73,12 @@ func Restrict(budget *policyv1.PodDisruptionBudget, label string, members []Memb
 			metav1.LabelSelectorRequirement{Key: label, Operator: metav1.LabelSelectorOpNotIn, Values: exempt})
 	}
 	return true
+}
+
+// Select returns the Pods that the budget covers. They must be in its namespace.
+func Select(budget *policyv1.PodDisruptionBudget, all []corev1.Pod) []corev1.Pod {
+	selector, err := metav1.LabelSelectorAsSelector(budget.Spec.Selector)
+	return lists.Filter(all, func(pod corev1.Pod) bool { return err == nil && selector.Matches(labels.Set(pod.Labels)) })
 }
 
 // WayOut returns the sentences that tell a user how to get past a budget, and what that risks. field is the path of the

@@ -292,7 +292,8 @@ func (r Report) diagnosis(staged string) string {
 		return joinSentences("The layout has staged changes that the operator did not make", "Staged: "+staged,
 			layout.NewAdvisor(r.snapshot()).Revert().String())
 	case plan.Wanted && len(plan.Gates) > 0:
-		return "A layout change is blocked: " + r.message(layout.Operation)
+		// The waits are not published during an outage, or are those of the operation that needs the change.
+		return "A layout change is blocked: " + cmp.Or(r.message(layout.Operation), wait.Describe(plan.Waits()...))
 	case plan.Action != nil:
 		return "Changing the layout: " + plan.Action.For
 	case plan.Version == 0:

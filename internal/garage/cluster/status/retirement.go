@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/retiresite"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -26,7 +27,7 @@ func (r Report) fillRetirement(next *v1beta2.GarageClusterStatus) metav1.Conditi
 		return ofNode
 	case next.SiteRetirement == nil:
 		return condition(kind, metav1.ConditionFalse, v1beta2.ReasonRetirementBlocked,
-			"The site cannot retire: "+r.message(retiresite.Operation))
+			msgfmt.Because("The site cannot retire", r.message(retiresite.Operation)))
 	case next.SiteRetirement.CompletedAt != nil:
 		return condition(kind, metav1.ConditionTrue, v1beta2.ReasonCompleted,
 			"All data of this site is on the other sites. The GarageCluster can be deleted.")

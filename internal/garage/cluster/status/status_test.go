@@ -584,6 +584,15 @@ func TestConditions(t *testing.T) {
 				diagnosis: theirs + listed(61) + " and 195 more" + revert,
 			},
 		},
+		"change that waits only for answers": {
+			change: func(r *Report) {
+				r.Cluster.Status.LayoutVersion = new(int64(2))
+				r.Processes = nil
+				r.Layout.Wanted = true
+				r.Layout.Gates = []wait.Wait{layout.GateAnswers.Closed("no node responds")}
+			},
+			want: map[string]string{diagnosis: "A layout change is blocked: no node responds"},
+		},
 		"layout syncing": {
 			change: func(r *Report) {
 				editProcess(*r, 2, func(p *observe.Process) {

@@ -57,11 +57,17 @@ func noQuorumSince(r Report, next v1beta1.NatsClusterStatus, now time.Time) *met
 	return cmp.Or(next.NoQuorumSince, new(metav1.NewTime(now.Truncate(time.Second))))
 }
 
-// withQuorum makes a true Ready condition false if the servers have had no quorum for longer than an election.
+// withQuorum makes a true Ready condition false if the servers have had no quorum for longer than an election. It
+// becomes unknown if none of them has answered for that long.
 func withQuorum(ready metav1.Condition, r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1.Condition {
 	if ready.Status != metav1.ConditionTrue || next.NoQuorumSince == nil ||
 		now.Sub(next.NoQuorumSince.Time) < electionTime {
 		return ready
+	}
+
+	if len(r.Settled.Servers) == 0 { // the Pods are ready, so clients may well work
+		return condition(ready.Type, metav1.ConditionUnknown, v1beta1.ReasonObservationFailed,
+			ready.Message+", but none answers the controller. Check that it can reach their monitoring port.")
 	}
 
 	advice := "Check that the servers can reach each other on port 6222."

@@ -57,3 +57,19 @@ func TestFollowersOfASilentLeaderKeepReadiness(t *testing.T) {
 		}
 	}
 }
+
+func TestReadyPodsThatDoNotAnswerAreNoOutage(t *testing.T) {
+	var previous v1beta1.NatsClusterStatus
+	for _, after := range []time.Duration{0, time.Minute} {
+		previous = Build(healthy(func(r *Report) {
+			r.Cluster.Status = previous
+			r.Settled.MetaLeader = ""
+			r.Settled.Servers = nil
+		}), now.Add(after))
+	}
+
+	got := meta.FindStatusCondition(previous.Conditions, v1beta1.ConditionReady)
+	if got.Reason != v1beta1.ReasonObservationFailed {
+		t.Errorf("got %+v, want an unknown readiness", got)
+	}
+}

@@ -174,6 +174,9 @@ func (v *view) step() Plan {
 	if why := v.whyNotRemovable(v.server.Name); why != "" {
 		return Plan{Wait: unsupportedWait(why)}
 	}
+	if v.Placement.MetaLeader == "" && (v.Settled.Settled || v.Settled.MetaLeader != "") {
+		return Plan{Wait: observe.GateSettled.Closed("waiting for the meta leader to report the members of its group")}
+	}
 	if v.Placement.MetaLeader == "" {
 		return Plan{Wait: observe.GateSettled.Closed("waiting for a meta leader: " + v.Settled.Message)}
 	}

@@ -273,6 +273,10 @@ func TestDecide(t *testing.T) {
 		},
 		"member known only by ID": {in: given(removed, lost(3), knownByID), want: "q-3 Removed RemovePeer"},
 
+		"settled, but membership unknown": {
+			in:   given(deleting, func(in *Input) { in.Placement.MetaLeader = "" }),
+			want: "q-3 Deleting", waiting: "to report the members",
+		},
 		"membership unknown": {in: given(deleting, noLeader), want: "q-3 Deleting", waiting: "meta leader"},
 		"rejoined meanwhile": {in: given(deleting), want: "q-3 Evacuating"},
 		"still in a group":   {in: given(deleting, outside, single), want: "q-3 Deleting", waiting: "leave stream A/S"},
