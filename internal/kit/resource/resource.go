@@ -7,6 +7,7 @@
 //	nil                     Ready=True     after Env.ResyncPeriod
 //	Waiting(...)            Ready=False    after Env.RetryPeriod, and Stalled=True once it is overdue
 //	Stalled(...)            Ready=False    after Env.ResyncPeriod, and Stalled=True
+//	out of time, advancing  Ready=False    at once, and the status has the progress
 //	Skip(...), a conflict   no write       after the given delay
 //	a brief API outage      no write       with backoff
 //	any other error         Ready=False    with backoff; observedGeneration does not advance
@@ -172,7 +173,7 @@ func (r *reconciler[T]) Reconcile(ctx context.Context, request reconcile.Request
 		defer h.Done()
 	}
 	if object.GetDeletionTimestamp() == nil || r.kind.Finalizer == "" {
-		err := h.Sync(ctx)
+		err := s.run(ctx, h.Sync)
 		return r.finish(ctx, s, h, err)
 	}
 	if !controllerutil.ContainsFinalizer(object, r.kind.Finalizer) {
@@ -180,7 +181,7 @@ func (r *reconciler[T]) Reconcile(ctx context.Context, request reconcile.Request
 	}
 
 	if h.Finalize != nil {
-		if err := h.Finalize(ctx); err != nil {
+		if err := s.run(ctx, h.Finalize); err != nil {
 			return r.finish(ctx, s, h, err)
 		}
 	}
@@ -199,7 +200,7 @@ func (r *reconciler[T]) finish(ctx context.Context, s *Session, h Handler, err e
 		return reconcile.Result{RequeueAfter: skip.after}, nil
 	}
 
-	problem := r.classify(s.object, err)
+	problem := cmp.Or(s.timeoutProblem(err), r.classify(s.object, err))
 	if problem == nil && err != nil {
 		return outcome.Result(outcome.Failed(err))
 	}
@@ -226,6 +227,9 @@ func (r *reconciler[T]) schedule(s *Session, problem *Problem) (reconcile.Result
 	if problem != nil {
 		if problem.Cause != nil {
 			return outcome.Result(outcome.Failed(problem.Cause))
+		}
+		if problem.Wait.Gate == gateWork { // the work keeps its priority, because it may be a revocation
+			return reconcile.Result{RequeueAfter: turnPause}, nil
 		}
 		s.RequeueAfter(r.retryDelay(problem))
 	}

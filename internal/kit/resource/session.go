@@ -33,6 +33,11 @@ type Session struct {
 	object, saved client.Object
 	requeueAfter  time.Duration
 	waits         []wait.Wait
+	// progress is nil until long work has advanced in this reconcile, and turnEnd is when that work should pause.
+	progress *Progress
+	turnEnd  time.Time
+	// isOutOfTime is true if the deadline of Sync or Finalize has passed.
+	isOutOfTime bool
 }
 
 // AddFinalizer adds the kind's finalizer, unless the object has it. Call it before creating anything on a server.

@@ -78,7 +78,8 @@ func Scan(root string) ([]Entry, error) {
 func (s *source) gateAt(node ast.Node, pkg string) (entry Entry, err error) {
 	switch node := node.(type) {
 	case *ast.CompositeLit:
-		if pkg != resourcePackage && fmt.Sprint(s.info.TypeOf(node)) == gateType {
+		isDerived := pkg == resourcePackage && s.docs[node.Pos()] == "" // from a reason, which problem evaluates
+		if !isDerived && fmt.Sprint(s.info.TypeOf(node)) == gateType {
 			entry, err = s.literal(node)
 		}
 	case *ast.SelectorExpr:
