@@ -59,6 +59,8 @@ type fixture struct {
 	clock *shiftedClock
 	// driftPeriod defaults to an hour.
 	driftPeriod time.Duration
+	// reconcileTimeout defaults to that of the operator.
+	reconcileTimeout time.Duration
 }
 
 // A shiftedClock is the real time, plus an offset by which a test skips a grace period.
@@ -123,7 +125,7 @@ func (f *fixture) startOperator(api func(http.RoundTripper) http.RoundTripper, g
 			Clock: f.clock, Transport: garage, Events: events.Recorder{Log: f.log},
 			DefaultImage: "dxflrs/garage:v2.5.0", ScanImage: "garage-operator", ResyncPeriod: time.Second,
 		},
-		DriftPeriod: cmp.Or(f.driftPeriod, time.Hour), Namespaced: f.namespaced,
+		DriftPeriod: cmp.Or(f.driftPeriod, time.Hour), Namespaced: f.namespaced, ReconcileTimeout: f.reconcileTimeout,
 	}, f.watched...)
 }
 

@@ -173,7 +173,7 @@ func TestOwnRevocationsComeLast(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 
-	const buckets = 8
+	const buckets = 64 // four turns of eight concurrent requests
 	var slow sync.Map
 	var slowDenials atomic.Int32
 	f := newFixture(t, 2)
@@ -195,7 +195,10 @@ func TestOwnRevocationsComeLast(t *testing.T) {
 	f.startServer()
 	alice, eve := f.startTenants()
 	for i := range buckets {
-		eve.ready(bucketKind, fmt.Sprint("own", i), "")
+		eve.apply(bucketKind, fmt.Sprint("own", i), "")
+	}
+	for i := range buckets {
+		eve.await(bucketKind, fmt.Sprint("own", i), v1beta1.ReasonSynced)
 		slow.Store(eve.bucket(fmt.Sprint("own", i)).BucketID, true)
 	}
 	eve.ready(keyKind, "guest", "allBuckets: {read: true}, bucketPermissions: [{globalAlias: photos, read: true}]")

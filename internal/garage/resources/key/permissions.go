@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -46,31 +47,31 @@ func (s *syncer) checkpoint(ctx context.Context) error {
 // grant adds the declared access that the key lacks. ensureKey has journalled it. An unconfirmed bucket delays only the
 // first Secret, never a rotation.
 func (s *syncer) grant(ctx context.Context) error {
-	var unconfirmed error
-	for _, entry := range s.declared.access.Without(accessOf(s.observed)).List() {
-		interrupted := s.checkpoint(ctx)
-		bucketErr := s.checkBucket(ctx, entry.BucketID, s.declared.vouchers[entry.BucketID])
-		err := cmp.Or(interrupted, bucketErr)
-		if err == nil {
-			err = s.add(ctx, entry)
-		}
+	missing := s.declared.access.Without(accessOf(s.observed))
+	readMarker := s.markerReader(len(missing))
+	check := func(id string) error { return s.checkBucket(ctx, id, s.declared.vouchers[id], readMarker) }
 
+	var unconfirmed error
+	err := s.addAll(ctx, missing, len(s.declared.access), check, func(id string, err error) error {
 		switch {
 		case errors.Is(err, adminapi.ErrNoSuchBucket):
-			if slices.Contains(s.declared.required, entry.BucketID) {
-				s.declared.note(resource.Waiting(v1beta1.ReasonBucketNotReady, "Bucket %s no longer exists in Garage.",
-					entry.BucketID).With(wait.Do("Restore the bucket, or remove it from spec.bucketPermissions")))
+			if slices.Contains(s.declared.required, id) {
+				s.declared.note(resource.Waiting(v1beta1.ReasonBucketNotReady, "Bucket %s no longer exists in Garage.", id).
+					With(wait.Do("Restore the bucket, or remove it from spec.bucketPermissions")))
 			}
 		case isRejected(err):
 			s.declared.note(resource.Stalled(v1beta1.ReasonInvalidSpec, "Garage rejected a local alias: %v.", err).
 				With(wait.Do("Correct the GarageBucket")))
-		case s.declared.skips(entry.BucketID, err):
-			continue
+		case s.declared.skips(id, err): // the bucket is not meant for this key
 		case resource.ReasonOf(err) != "":
 			unconfirmed = err
-		case err != nil:
+		default:
 			return err
 		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 
 	s.declared.note(unconfirmed)
@@ -117,29 +118,64 @@ func isRejected(err error) bool {
 	return errors.Is(err, adminapi.ErrInvalidRequest) || errors.Is(err, adminapi.ErrInvalidBucketName)
 }
 
-// add gives the current key access to one bucket.
-func (s *syncer) add(ctx context.Context, entry v1beta1.BucketAccess) error {
-	if err := s.checkpoint(ctx); err != nil {
-		return err
+// addAll gives the current key the missing part of its access to a total number of buckets, for one turn. check runs
+// before each bucket. If that or the request fails, triage returns nil to go on with the other buckets.
+func (s *syncer) addAll(
+	ctx context.Context, missing policy.Access, total int,
+	check func(id string) error, triage func(id string, err error) error,
+) (failed error) {
+	progress := resource.Progress{Work: "Granting access", Unit: "buckets", Done: total - len(missing), Total: total}
+	keyID := s.observed.ID
+	s.observed.Buckets = slices.Clip(s.observed.Buckets) // the cache may share them
+	calls := s.Grants()
+
+	var interrupted error
+	for _, entry := range missing.List() {
+		calls.Reserve()
+		withdrawn := s.checkpoint(ctx)
+		interrupted = cmp.Or(withdrawn, s.CheckTurn())
+		if cmp.Or(failed, interrupted) != nil {
+			break
+		}
+		if err := check(entry.BucketID); err != nil {
+			failed = triage(entry.BucketID, err)
+			continue
+		}
+
+		calls.Go(func() func() {
+			bucket, err := s.change(ctx, keyID, entry, s.Garage.AllowBucketKey, s.Garage.AddBucketAlias)
+			return func() {
+				if !s.isFresh {
+					s.Keys.Forget(s.Target, keyID)
+				}
+				if err != nil {
+					failed = cmp.Or(failed, triage(entry.BucketID, err))
+					return
+				}
+				s.noteGranted(entry, bucket)
+				progress.Done++
+				s.Advance(progress)
+			}
+		})
 	}
 
-	bucket, err := s.change(ctx, s.observed.ID, entry, s.Garage.AllowBucketKey, s.Garage.AddBucketAlias)
-	if !s.isFresh {
-		s.Keys.Forget(s.Target, s.observed.ID)
+	calls.Wait()
+	if resource.ReasonOf(interrupted) == resource.ReasonInProgress {
+		interrupted = s.Unfinished() // with the requests that were still running
 	}
-	if err != nil {
-		return err
-	}
+	return cmp.Or(failed, interrupted)
+}
 
-	// accessOf merges entries for the same bucket, so the key need not be read again.
-	s.observed.Buckets = append(slices.Clip(s.observed.Buckets), adminapi.KeyBucket{
+// noteGranted adds an entry to the observed key. accessOf merges entries for the same bucket, so the key need not be
+// read again.
+func (s *syncer) noteGranted(entry v1beta1.BucketAccess, bucket adminapi.Bucket) {
+	s.observed.Buckets = append(s.observed.Buckets, adminapi.KeyBucket{
 		ID:            entry.BucketID,
 		GlobalAliases: bucket.GlobalAliases,
 		LocalAliases:  entry.LocalAliases,
 		Permissions:   adminapi.Permissions(entry.Permissions),
 	})
 	s.Emit("PermissionsGranted", "Granted %s to key %s", describe(entry), s.observed.ID)
-	return nil
 }
 
 // reportAllBuckets sets PermissionsConfigured. It is separate from Ready, because allBuckets covers future buckets.

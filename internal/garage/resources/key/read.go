@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 )
 
 // readKey returns a key with its secret and those of the expected local aliases that it has.
@@ -18,6 +19,39 @@ func (e editor) readKey(ctx context.Context, id string, expected ...v1beta1.Buck
 		return key, err
 	}
 	return e.withHiddenAliases(ctx, key, expected), nil
+}
+
+// minListed is the number of buckets from which one list of all buckets is cheaper than a request for each.
+const minListed = 8
+
+// listedBuckets returns the cluster's buckets as of this reconcile, if the caller needs enough of them. It returns nil
+// if the list cannot be read, so the caller must request each bucket that it does not find.
+func (e editor) listedBuckets(ctx context.Context, needed int) []adminapi.Bucket {
+	if needed < minListed {
+		return nil
+	}
+	all, _ := e.Inventory.Buckets(ctx, e.Garage, e.Started)
+	return all
+}
+
+// A markerReader returns the current marker of a bucket.
+type markerReader func(ctx context.Context, id string) (marker.Bucket, error)
+
+// markerReader returns the reader for up to the given number of buckets. It requests the list at most once.
+func (e editor) markerReader(needed int) markerReader {
+	var listed map[string]adminapi.Bucket
+	return func(ctx context.Context, id string) (marker.Bucket, error) {
+		if listed == nil {
+			listed = map[string]adminapi.Bucket{}
+			for _, bucket := range e.listedBuckets(ctx, needed) {
+				listed[bucket.ID] = bucket
+			}
+		}
+		if bucket, found := listed[id]; found {
+			return marker.OfBucket(bucket), nil
+		}
+		return e.ReadMarker(ctx, id)
+	}
 }
 
 // ignoreMissingOrTooLarge returns nil if the key or bucket does not exist, or if only the reply was too large to read.

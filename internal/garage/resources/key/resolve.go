@@ -82,6 +82,9 @@ type resolver struct {
 	isDeniedToBucket bool
 	// checkpoint runs before each request to Garage, and cancels it by returning an error.
 	checkpoint func(context.Context) error
+	// lookUps counts the buckets that had to be looked up in Garage. Once there are many, listed has all buckets.
+	lookUps int
+	listed  []adminapi.Bucket
 }
 
 var errOffline = errors.New("the reference needs a request to Garage")
@@ -280,6 +283,16 @@ func (r *resolver) lookUp(ctx context.Context, entry v1beta1.BucketPermission) (
 	}
 	if err := r.checkpoint(ctx); err != nil {
 		return "", "", err
+	}
+
+	r.lookUps++
+	if r.lookUps == minListed {
+		r.listed = r.listedBuckets(ctx, r.lookUps)
+	}
+	for _, listed := range r.listed {
+		if listed.ID == entry.BucketID || slices.Contains(listed.GlobalAliases, entry.GlobalAlias) {
+			return listed.ID, cmp.Or(listed.GlobalAliases...), nil
+		}
 	}
 
 	get := r.Garage.GetBucket

@@ -200,24 +200,32 @@ func (e editor) revoke(ctx context.Context, obsolete policy.Access) (failed erro
 	started := time.Now()
 	done := policy.Access{}
 	interrupted := false
+	keyIDs := managed.KeyIDs(e.key)
+	calls := e.Revocations()
 	for id, entry := range obsolete {
+		calls.Reserve()
 		if time.Since(started) > revocationTurn {
 			interrupted = true
 			break
 		}
 
 		e.Keys.Forget(e.Target, e.key.Status.AccessKeyID)
-		var err error
-		for _, keyID := range managed.KeyIDs(e.key) {
-			keyErr := e.revokeEntry(ctx, keyID, entry)
-			err = cmp.Or(err, keyErr)
-		}
-
-		failed = cmp.Or(failed, err)
-		if err == nil {
-			done[id] = entry
-		}
+		calls.Go(func() func() {
+			var err error
+			for _, keyID := range keyIDs {
+				keyErr := e.revokeEntry(ctx, keyID, entry)
+				err = cmp.Or(err, keyErr)
+			}
+			return func() {
+				failed = cmp.Or(failed, err)
+				if err == nil {
+					done[id] = entry
+				}
+			}
+		})
 	}
+
+	calls.Wait()
 	if err := e.recordWithdrawn(ctx, withdrawal{access: done}); err != nil {
 		return err
 	}
@@ -226,10 +234,10 @@ func (e editor) revoke(ctx context.Context, obsolete policy.Access) (failed erro
 		e.key.Status.ManagedGrants = policy.AccessOf(e.key.Status.ManagedGrants...).Without(done).List()
 	}
 	if interrupted && failed == nil {
-		if err := e.SaveStatus(ctx); err != nil {
-			return err
-		}
-		return resource.ErrReadAgain
+		e.Advance(resource.Progress{
+			Work: "Revoking access", Unit: "remaining buckets", Done: len(done), Total: len(obsolete),
+		})
+		return e.Unfinished()
 	}
 	return failed
 }

@@ -97,12 +97,14 @@ func (s *syncer) inherit(ctx context.Context, previous adminapi.Key) error {
 	}
 
 	withdrawn := policy.AccessOf(returned.Grants.Journal(previous)...)
-	for _, entry := range inherited.Without(withdrawn).List() {
-		if err := s.add(ctx, entry); adminapi.IgnoreNotFound(err) != nil && !isRejected(err) {
-			return err
+	missing := inherited.Without(withdrawn)
+	needsNoCheck := func(string) error { return nil }
+	return s.addAll(ctx, missing, len(missing), needsNoCheck, func(_ string, err error) error {
+		if isRejected(err) {
+			return nil
 		}
-	}
-	return nil
+		return adminapi.IgnoreNotFound(err)
+	})
 }
 
 // startOverlap starts the time in which both keys of a rotation work. It must run after the Secret has the current key.

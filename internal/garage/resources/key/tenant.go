@@ -61,7 +61,9 @@ func (s *syncer) restoreJournal() {
 // checkBucket returns a Problem unless the bucket's marker names each GarageBucket whose status led to it. It also
 // refuses a bucket of the same owner ID in another Kubernetes cluster. Installations that share a bucket on purpose
 // need different owner IDs.
-func (s *syncer) checkBucket(ctx context.Context, id string, vouchers []*v1beta1.GarageBucket) error {
+func (s *syncer) checkBucket(
+	ctx context.Context, id string, vouchers []*v1beta1.GarageBucket, readMarker markerReader,
+) error {
 	bucket := s.Buckets.Last(s.Target, id)
 	marked := marker.OfBucket(bucket)
 	isUnconfirmed := func(voucher *v1beta1.GarageBucket) bool {
@@ -74,7 +76,7 @@ func (s *syncer) checkBucket(ctx context.Context, id string, vouchers []*v1beta1
 	}
 
 	// The cached marker may be out of date. isUnconfirmed uses the current one from here on.
-	marked, err := s.ReadMarker(ctx, id)
+	marked, err := readMarker(ctx, id)
 	if marked.IsFrom(s.OwnerID) {
 		err = s.CheckSite("bucket "+id, marked.Cluster)
 	}

@@ -61,6 +61,8 @@ type memberState struct {
 	buckets listing[adminapi.Bucket]
 	// showsMarkers is true once a reply about one bucket had a marker.
 	showsMarkers atomic.Bool
+	// grants and revocations count the spare calls in use.
+	grants, revocations atomic.Int32
 
 	mu sync.Mutex
 	// markerKey is the number of the marker key for new markers, and usesLeft is zero if it must be checked first.

@@ -46,6 +46,8 @@ type Operator struct {
 	DriftPeriod time.Duration
 	// Namespaced is nil unless the operator knows that it has only Roles.
 	Namespaced []string
+	// ReconcileTimeout replaces the minute that a reconcile of a bucket or key has.
+	ReconcileTimeout time.Duration
 }
 
 // Run runs the operator until stop is called or the test ends. By default it watches all namespaces.
@@ -59,6 +61,7 @@ func Run(tb testing.TB, user *rest.Config, o Operator, namespaces ...string) (st
 		if err := o.Clusters.Setup(mgr, workers); err != nil || o.DriftPeriod == 0 {
 			return err
 		}
+		workers.ReconciliationTimeout = o.ReconcileTimeout
 		return garageoperator.SetupResources(tb.Context(), mgr, workers, o.Clusters, o.DriftPeriod, o.Namespaced...)
 	})
 }

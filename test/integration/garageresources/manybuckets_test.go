@@ -1,0 +1,87 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	"k8s.io/client-go/util/workqueue"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// delaying returns a transport that counts all requests, and delays those to the endpoints.
+func delaying(calls *adminCalls, delay time.Duration, endpoints ...string) http.RoundTripper {
+	return roundTripper(func(request *http.Request) (*http.Response, error) {
+		if slices.Contains(endpoints, endpointOf(request)) {
+			select {
+			case <-time.After(delay):
+			case <-request.Context().Done():
+				return nil, request.Context().Err()
+			}
+		}
+		return calls.RoundTrip(request)
+	})
+}
+
+// The delay makes the grants take longer than a turn with eight at a time, and longer than a reconcile one by one.
+func TestKeyForManyBucketsReportsItsProgressAndResumes(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	const buckets = 24
+	f := newFixture(t, 0)
+	f.reconcileTimeout = 12 * time.Second
+	calls := &adminCalls{counts: map[string]int{}}
+	f.startOperator(nil, delaying(calls, 2*time.Second, "AllowBucketKey", "DenyBucketKey"))
+	f.startServer()
+	errs := make([]error, buckets)
+	workqueue.ParallelizeUntil(t.Context(), 8, buckets, func(i int) {
+		_, errs[i] = f.admin.CreateBucket(t.Context(), fmt.Sprint("app-", i))
+	})
+	f.Must(errors.Join(errs...))
+
+	f.apply(keyKind, "all", "allBuckets: {read: true}")
+	f.Expect(f.await(keyKind, "all", resource.ReasonInProgress)).
+		To(gomega.MatchRegexp(`^Granting access: \d+ of 24 buckets are done`))
+	f.await(keyKind, "all", v1beta1.ReasonSynced)
+
+	first := f.secret("all")["access-key-id"]
+	f.Expect(f.garageKey(first).Buckets).To(gomega.HaveLen(buckets))
+	f.Expect(f.key("all").Waits).To(gomega.BeEmpty())
+	f.Expect(calls.count("AllowBucketKey")).To(gomega.Equal(buckets), "no turn repeats a grant")
+	f.Expect(calls.count("GetBucketInfo")).To(gomega.BeNumerically("<", buckets/2), "a list has the markers")
+
+	// The Secret changes only once the new key has all of its access.
+	f.apply(keyKind, "all", "allBuckets: {read: true}, rotation: {revision: a, overlap: 0s}")
+	f.Eventually(f.secret).WithArguments("all").ShouldNot(gomega.HaveKeyWithValue("access-key-id", first))
+	second := f.secret("all")["access-key-id"]
+	f.Expect(f.garageKey(second).Buckets).To(gomega.HaveLen(buckets))
+	f.await(keyKind, "all", v1beta1.ReasonSynced)
+
+	f.ready(keyKind, "all", "rotation: {revision: a, overlap: 0s}")
+	f.Expect(f.garageKey(second).Buckets).To(gomega.BeEmpty())
+	f.Expect(calls.count("DenyBucketKey")).To(gomega.Equal(buckets), "no turn repeats a revocation")
+}
+
+func TestKeyReportsARequestThatOutlastsItsReconcile(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	f := newFixture(t, 0)
+	f.reconcileTimeout = 6 * time.Second
+	f.startOperator(nil, delaying(&adminCalls{counts: map[string]int{}}, time.Hour, "ImportKey"))
+	f.startServer()
+
+	f.apply(keyKind, "app", "")
+
+	f.await(keyKind, "app", v1beta1.ReasonReconcileFailed)
+}
