@@ -119,7 +119,7 @@ func (a *app) rootCommand() *cobra.Command {
 		a.importCommand(), a.restartCommand(), a.drainCommand(), a.replaceCommand(), a.repairCommand(),
 		a.takeoverCommand(), a.releaseCommand(), a.auditCommand(), a.verifyCommand(), a.removePeersCommand(),
 		a.backupCommand(), a.backupsCommand(), a.restoreCommand(),
-		a.recoverCommand(), a.copyCommand(), a.versionCommand())
+		a.recoverCommand(), a.copyCommand(), a.usageCommand(), a.versionCommand())
 	for _, command := range root.Commands() {
 		check := command.Args
 		command.Args = func(c *cobra.Command, args []string) error { return usageError(c, check(c, args)) }

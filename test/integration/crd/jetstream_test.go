@@ -34,6 +34,8 @@ func init() {
 		}
 		if plural != "natsconsumers" {
 			kind.columns = slices.Insert(kind.columns, 1, "Replicas .status.server.replicaCount")
+			kind.columns = slices.Insert(kind.columns, len(kind.columns)-1,
+				"Messages .status.server.messages (wide)", "Size .status.server.bytes (wide)")
 		}
 		kinds[file] = kind
 		defaults[file+" .spec.adoptionPolicy"] = "Never"

@@ -1,0 +1,253 @@
+package usage
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
+)
+
+// JetStreamUse is what one namespace has in one account. It includes the namespace's undeclared streams.
+type JetStreamUse struct {
+	Namespace string `json:"namespace"`
+	Cluster   string `json:"cluster"`
+	Account   string `json:"account,omitempty"`
+	// Streams includes key-value buckets and object stores.
+	Streams  int64 `json:"streams"`
+	Messages int64 `json:"messages"`
+	// Bytes is the size of one replica.
+	Bytes int64 `json:"bytes"`
+	// FromStatus is true if the servers could not be queried, so that the numbers are from the resources' last sync.
+	FromStatus bool `json:"fromStatus,omitempty"`
+}
+
+// A natsReader assigns the streams on the servers to their resources.
+type natsReader struct {
+	reader
+	resources []managed.Resource
+	// byName has the resources by the name of their stream.
+	byName map[string][]managed.Resource
+	stored []*storedAccount
+	// answered has the NatsConnections whose streams are all in stored.
+	answered map[client.ObjectKey]bool
+	// counted has the UIDs of the resources whose stream was found.
+	counted map[string]bool
+	rows    map[JetStreamUse]*JetStreamUse
+	// ownerIDs caches ownerID.
+	ownerIDs map[string]owner.ID
+}
+
+func (r reader) readNATS(ctx context.Context) {
+	n := &natsReader{
+		reader: r, resources: r.Streams(ctx), byName: map[string][]managed.Resource{},
+		answered: map[client.ObjectKey]bool{}, counted: map[string]bool{}, rows: map[JetStreamUse]*JetStreamUse{},
+		ownerIDs: map[string]owner.ID{},
+	}
+	for _, declared := range n.resources {
+		name := declared.Spec.ServerName()
+		n.byName[name] = append(n.byName[name], declared)
+	}
+
+	complete := n.queryAll(ctx)
+	accounts := n.describeAccounts(ctx, complete)
+	for i, account := range n.stored {
+		n.addAccount(ctx, account, accounts[i])
+	}
+	for _, account := range accounts[len(n.stored):] {
+		if r.selects(account.Namespace, account.home) {
+			r.report.Accounts = append(r.report.Accounts, account)
+		}
+	}
+	n.addLastKnown(ctx)
+
+	for row := range maps.Values(n.rows) {
+		r.report.JetStream = append(r.report.JetStream, *row)
+	}
+	slices.SortFunc(r.report.JetStream, func(a, b JetStreamUse) int {
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Cluster, b.Cluster),
+			cmp.Compare(a.Account, b.Account))
+	})
+	slices.SortFunc(r.report.Accounts, func(a, b Account) int {
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Name, b.Name))
+	})
+}
+
+// queryAll queries each NatsCluster, and then the NatsConnections that lead elsewhere. It returns the clusters whose
+// servers have all answered.
+func (n *natsReader) queryAll(ctx context.Context) (complete []*natscluster.NatsCluster) {
+	var reached []*natscluster.NatsCluster
+	for _, cluster := range catalog.All[natscluster.NatsCluster](ctx, n.Catalog) {
+		if cluster.Spec.JetStream == nil {
+			reached = append(reached, cluster)
+			continue
+		}
+
+		accounts, err := n.queryCluster(ctx, cluster)
+		n.stored = append(n.stored, accounts...)
+		if err == nil {
+			complete = append(complete, cluster)
+		} else {
+			n.fail("NatsCluster "+client.ObjectKeyFromObject(cluster).String(), err)
+		}
+		if !catalog.IsDenied(err) {
+			reached = append(reached, cluster)
+		}
+	}
+
+	used := map[client.ObjectKey]bool{}
+	for _, declared := range n.resources {
+		if key := catalog.ConnectionKey(declared); n.selects(declared.Object.GetNamespace(), key.Namespace) {
+			used[key] = true
+		}
+	}
+	namespaces := lists.Map(slices.Collect(maps.Keys(used)), func(key client.ObjectKey) string { return key.Namespace })
+	for _, connection := range catalog.All[natsv1beta1.NatsConnection](ctx, n.Catalog, lists.Unique(namespaces)...) {
+		key := client.ObjectKeyFromObject(connection)
+		if cluster := n.ClusterOf(ctx, connection); slices.Contains(reached, cluster) {
+			n.answered[key] = slices.Contains(complete, cluster)
+		} else if used[key] || (n.selects(key.Namespace) && isConnected(connection)) {
+			n.addConnection(ctx, connection, used[key])
+		}
+	}
+	return complete
+}
+
+func isConnected(connection *natsv1beta1.NatsConnection) bool {
+	ready := meta.FindStatusCondition(connection.Status.Conditions, "Ready")
+	return ready != nil && ready.Reason == natsv1beta1.ReasonConnected
+}
+
+// addConnection adds the account of a connection, unless another address or connection has already shown its streams.
+// A connection that no stream uses need not have JetStream.
+func (n *natsReader) addConnection(ctx context.Context, connection *natsv1beta1.NatsConnection, isUsed bool) {
+	key := client.ObjectKeyFromObject(connection)
+	account, err := n.queryConnection(ctx, connection)
+	n.answered[key] = err == nil
+	if err != nil && (isUsed || account != nil) {
+		n.fail("NatsConnection "+key.String(), err)
+	}
+	if account != nil && !slices.ContainsFunc(n.stored, account.isSameAs) {
+		n.stored = append(n.stored, account)
+	}
+}
+
+func (a *storedAccount) isSameAs(other *storedAccount) bool {
+	for name, stream := range a.streams {
+		if twin := other.streams[name]; twin != nil && slices.ContainsFunc(twin.created, stream.created[0].Equal) {
+			return true
+		}
+	}
+	return len(a.streams) == 0 && len(other.streams) == 0 && a.id == other.id && a.cluster == other.cluster
+}
+
+// addAccount adds an account and its streams to the report.
+func (n *natsReader) addAccount(ctx context.Context, stored *storedAccount, account Account) {
+	isSelected := n.selects(account.Namespace, stored.home)
+	isShown := isSelected
+	for _, stream := range stored.streams {
+		identity, isMarked := owner.Parse(stream.identity)
+		namespace := cmp.Or(identity.Namespace, account.Namespace)
+		declared := lists.Find(n.byName[stream.name], stream.belongsTo)
+		if declared != nil {
+			n.counted[declared.UID()] = true
+			namespace = declared.Object.GetNamespace()
+		}
+		if !isSelected && !n.selects(namespace) {
+			continue
+		}
+
+		isShown = true
+		if declared == nil && (!isMarked || n.SeesStreams(ctx, namespace)) {
+			n.report.Undeclared = append(n.report.Undeclared, Undeclared{
+				Type: "stream", Cluster: stored.cluster, Account: account.Name, Name: stream.name, Namespace: namespace,
+				Items: stream.messages, Bytes: stream.bytes, Origin: stream.origin(n.ownerID(ctx, stored.home)),
+			})
+		}
+		if namespace != "" {
+			n.add(JetStreamUse{Namespace: namespace, Cluster: stored.cluster, Account: account.Name}, stream)
+		}
+	}
+
+	if isShown {
+		n.report.Accounts = append(n.report.Accounts, account)
+	}
+}
+
+// ownerID returns the owner ID of the JetStream controller that watches the namespace.
+func (n *natsReader) ownerID(ctx context.Context, namespace string) owner.ID {
+	if _, isKnown := n.ownerIDs[namespace]; !isKnown {
+		n.ownerIDs[namespace] = n.Session.OwnerID(ctx, kube.JetStreamController, namespace)
+	}
+	return n.ownerIDs[namespace]
+}
+
+// belongsTo reports whether a resource that declares a stream of this name means this one. The creation time
+// identifies a stream whose marker a client has removed.
+func (s *storedStream) belongsTo(declared managed.Resource) bool {
+	identity, _ := owner.Parse(s.identity)
+	created, err := time.Parse(time.RFC3339Nano, string(declared.Status.Server.Created))
+	isNamed := identity.Kind == declared.Kind() && identity.Namespace == declared.Object.GetNamespace() &&
+		identity.Name == declared.Object.GetName()
+	if s.uid == "" {
+		return err == nil && slices.ContainsFunc(s.created, created.Equal)
+	}
+	// A resource that was recreated has not reclaimed its stream yet, unless it has another one.
+	return s.uid == declared.UID() || (isNamed && err != nil)
+}
+
+func (s *storedStream) origin(own owner.ID) string {
+	identity, isMarked := owner.Parse(s.identity)
+	switch {
+	case strings.HasPrefix(s.name, "$MQTT_"):
+		return "the servers keep it for MQTT clients"
+	case !isMarked:
+		return originUnmanaged
+	case identity.ID.String() != own.String():
+		return originElsewhere
+	}
+	return "left by " + identity.Kind + " " + identity.Name
+}
+
+// add counts a stream in the row that has the names in key.
+func (n *natsReader) add(key JetStreamUse, stream *storedStream) {
+	row := cmp.Or(n.rows[key], &key)
+	n.rows[key] = row
+	row.Streams++
+	row.Messages += stream.messages
+	row.Bytes += stream.bytes
+}
+
+// addLastKnown counts the status of the resources whose servers did not answer.
+func (n *natsReader) addLastKnown(ctx context.Context) {
+	for _, declared := range n.resources {
+		key := catalog.ConnectionKey(declared)
+		last := declared.Status.Server
+		namespace := declared.Object.GetNamespace()
+		if n.counted[declared.UID()] || n.answered[key] || last.Created == "" || !n.selects(namespace, key.Namespace) {
+			continue
+		}
+
+		row := JetStreamUse{Namespace: namespace, Cluster: "of NatsConnection " + key.String(), FromStatus: true}
+		connection := catalog.Find[natsv1beta1.NatsConnection](ctx, n.Catalog, key.Namespace, key.Name)
+		if connection != nil {
+			row.Cluster = n.clusterName(ctx, connection)
+		}
+		size := ptr.Deref(last.Bytes, resource.Quantity{})
+		n.add(row, &storedStream{messages: last.Messages, bytes: size.Value()})
+	}
+}
