@@ -181,7 +181,7 @@ func (a *app) listKnownRuns(ctx context.Context, s *kube.Session) error {
 		return err
 	}
 	if len(schedules.Items) == 0 {
-		fmt.Fprintf(a.ErrOut, "No schedules found in %s. To read a destination, use -f.\n", status.Scope(s.Namespace))
+		a.note("No schedules found in " + status.Scope(s.Namespace) + ". To read a destination, use -f.")
 		a.answerUnknown()
 	}
 
@@ -231,7 +231,7 @@ func (a *app) listDestination(ctx context.Context, s *kube.Session, restore *v1a
 		if restore.Spec.ScheduleName != "" {
 			check = "If the schedule has made backups, check its spec.destination."
 		}
-		fmt.Fprintln(a.ErrOut, "The destination has no run in this folder. "+check)
+		a.note("The destination has no run in this folder. " + check)
 		a.answerUnknown()
 	}
 	return err

@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,7 +19,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
-	"k8s.io/client-go/rest"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/operate"
@@ -50,13 +50,23 @@ type app struct {
 	ownerID           owner.ID
 	allNamespaces     bool
 	output            outputFormat
-	printer           *view.Printer
 	exitCode          int
+	// All text goes through these printers, which escape it. printer is for results, and stderr for everything else.
+	printer, stderr *view.Printer
+	// stderrMu guards stderr against the warnings of concurrent requests.
+	stderrMu sync.Mutex
+	// warned has the API server's warnings that were printed.
+	warned sync.Map
 }
 
 // Run executes a command line and returns its exit code. It prints an error as one line.
 func Run(ctx context.Context, args []string, streams genericiooptions.IOStreams) int {
-	a := &app{IOStreams: streams, kubeFlags: genericclioptions.NewConfigFlags(true), printer: view.New(streams.Out)}
+	a := &app{
+		IOStreams: streams,
+		kubeFlags: genericclioptions.NewConfigFlags(true),
+		printer:   view.New(streams.Out),
+		stderr:    view.New(streams.ErrOut),
+	}
 	root := a.rootCommand()
 	root.SetArgs(args)
 	root.SetOut(streams.Out)
@@ -66,7 +76,7 @@ func Run(ctx context.Context, args []string, streams genericiooptions.IOStreams)
 		return a.exitCode
 	}
 
-	fmt.Fprintln(streams.ErrOut, "error:", view.Printable(explain(err)))
+	a.note("error: " + explain(err))
 	if errors.Is(err, operate.ErrUnverified) {
 		return ExitUnknown
 	}
@@ -152,7 +162,7 @@ func (a *app) connected(run runFunc) func(*cobra.Command, []string) error {
 			namespace = metav1.NamespaceAll
 		}
 
-		config.WarningHandler = rest.NewWarningWriter(a.ErrOut, rest.WarningWriterOptions{Deduplicate: true})
+		config.WarningHandler = a
 		link := &latency.Link{}
 		config.Wrap(link.Measure)
 
@@ -167,7 +177,32 @@ func (a *app) connected(run runFunc) func(*cobra.Command, []string) error {
 	}
 }
 
-func (a *app) warn(message string) { fmt.Fprintln(a.ErrOut, "Warning:", view.Printable(message)) }
+// note writes one line to standard error.
+func (a *app) note(message string) {
+	a.stderrMu.Lock()
+	defer a.stderrMu.Unlock()
+	a.stderr.Line(view.Printable(message))
+}
+
+func (a *app) warn(message string) { a.note("Warning: " + message) }
+
+// HandleWarningHeader implements rest.WarningHandler. It prints each warning once.
+func (a *app) HandleWarningHeader(_ int, _, message string) {
+	if _, isRepeated := a.warned.LoadOrStore(message, true); !isRepeated {
+		a.warn(message)
+	}
+}
+
+// showProgress shows a bar if standard error is a terminal, and removes it at the end.
+func (a *app) showProgress(activity string, done, total int) {
+	a.stderrMu.Lock()
+	defer a.stderrMu.Unlock()
+	if done < total {
+		a.stderr.Progress(activity, done, total)
+	} else {
+		a.stderr.EndProgress()
+	}
+}
 
 // answerNo sets the exit code to ExitNo.
 func (a *app) answerNo() { a.exitCode = ExitNo }

@@ -35,7 +35,7 @@ func (a *app) copyCommand() *cobra.Command {
 and asks before it overwrites or deletes objects. Exits with 2 unless both buckets are equal afterwards.`,
 		Example: "  kubectl holdfast copy -f uploads.yaml --dry-run\n  kubectl holdfast copy -f uploads.yaml",
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, _ []string) error {
-			object, err := a.readCopy(file, s.Namespace)
+			object, err := a.readCopy(ctx, file, s.Namespace)
 			if err != nil {
 				return err
 			}
@@ -68,8 +68,8 @@ and asks before it overwrites or deletes objects. Exits with 2 unless both bucke
 }
 
 // readCopy returns a new HoldfastCopy with the manifest's spec and labels, and a generated name.
-func (a *app) readCopy(file, namespace string) (*v1alpha1.HoldfastCopy, error) {
-	manifests, err := a.readManifests(resource.FilenameOptions{Filenames: []string{file}})
+func (a *app) readCopy(ctx context.Context, file, namespace string) (*v1alpha1.HoldfastCopy, error) {
+	manifests, err := a.readManifests(ctx, resource.FilenameOptions{Filenames: []string{file}})
 	if err != nil {
 		return nil, err
 	}

@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"regexp"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -16,7 +13,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/nack"
-	"github.com/holdfast-dev/holdfast/internal/cli/view"
 )
 
 func (a *app) importCommand() *cobra.Command {
@@ -49,9 +45,9 @@ Exits with 2 if an object or a field was not converted. Standard error lists eac
 				return fromCluster(command, args)
 			}
 
-			objects, err := a.readManifests(files)
+			objects, err := a.readManifests(command.Context(), files)
 			if err != nil {
-				return withoutContents(err)
+				return err
 			}
 			for _, object := range objects {
 				object.SetNamespace(cmp.Or(object.GetNamespace(), *a.kubeFlags.Namespace))
@@ -80,7 +76,7 @@ func (a *app) importNACK(objects []*unstructured.Unstructured, options nack.Opti
 		a.warn(warning)
 	}
 	for _, omitted := range result.Omitted {
-		fmt.Fprintln(a.ErrOut, "Not converted:", view.Printable(omitted))
+		a.note("Not converted: " + omitted)
 	}
 	if len(result.Manifests) > 0 {
 		a.warn(markerWarning)
@@ -111,26 +107,4 @@ func listNACK(ctx context.Context, s *kube.Session) ([]*unstructured.Unstructure
 		return nil, errors.New("found no objects of NACK: check the context and the namespace, or use -A or -f")
 	}
 	return objects, nil
-}
-
-var (
-	harmlessError = regexp.MustCompile(
-		`^(the path "[^"]*" (does not exist|cannot be accessed)|the input contains no|error reading \[|\S+ is in namespace )`)
-	errorFile = regexp.MustCompile(`(?:error parsing|unable to decode) "?([^"]+?)"?: `)
-	errorLine = regexp.MustCompile(`yaml: (line \d+)`)
-)
-
-// withoutContents replaces the errors of the decoders. They quote the document, which can be a Secret.
-func withoutContents(err error) error {
-	if harmlessError.MatchString(err.Error()) {
-		return err
-	}
-	var place []string
-	for _, pattern := range []*regexp.Regexp{errorFile, errorLine} {
-		if match := pattern.FindStringSubmatch(err.Error()); match != nil {
-			place = append(place, match[1])
-		}
-	}
-	return fmt.Errorf("cannot read %s: each document must be valid YAML or JSON, with apiVersion and kind",
-		cmp.Or(strings.Join(place, ", "), "the input"))
 }

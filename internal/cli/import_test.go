@@ -14,8 +14,8 @@ func TestImportReportsBadInputInOneLineWithoutQuotingIt(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "in.yaml")
 	for content, want := range map[string]string{
 		"":                                "no objects",
-		"password: CANARY":                "in.yaml: each document",
-		"a: b\nCANARY: [\nb":              `in.yaml, line \d`,
+		"password: CANARY":                "in.yaml:1: each document",
+		"a: b\nCANARY: [\nb":              `in.yaml:1: invalid YAML near line \d`,
 		"{[CANARY]: b}":                   "each document",
 		"CANARY":                          "each document",
 		`{"kind": "Secret", "a": CANARY}`: "no objects|each document",

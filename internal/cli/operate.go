@@ -324,14 +324,14 @@ func (a *app) confirm(expected string) bool {
 	case operate.NoConfirmation:
 		return true
 	case operate.Yes:
-		fmt.Fprint(a.ErrOut, "\nContinue? [y/N] ")
+		a.stderr.Prompt("Continue? [y/N]")
 	default:
-		fmt.Fprintf(a.ErrOut, "\nType %s to continue: ", expected)
+		a.stderr.Prompt("Type " + expected + " to continue:")
 	}
 
 	line, err := bufio.NewReader(a.In).ReadString('\n')
 	if err != nil {
-		fmt.Fprintln(a.ErrOut)
+		a.note("")
 	}
 
 	reply := strings.ToLower(strings.TrimSpace(line))

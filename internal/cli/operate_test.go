@@ -37,7 +37,7 @@ func TestLossRequiresTheTypedName(t *testing.T) {
 			streams, in, out, _ := genericiooptions.NewTestIOStreams()
 			in.WriteString(c.typed + "\n")
 
-			a := &app{IOStreams: streams, printer: view.New(out)}
+			a := &app{IOStreams: streams, printer: view.New(out), stderr: view.New(streams.ErrOut)}
 			next := c.shown
 			_, err := a.obtainConsent(c.yes, c.acceptLoss, func() (*operate.Request, preview.Steps, error) {
 				request := &operate.Request{

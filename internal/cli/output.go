@@ -1,10 +1,10 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -68,18 +68,23 @@ func (a *app) printManifests(manifests []export.Manifest) error {
 
 // encode writes one document of a JSON or YAML stream.
 func (a *app) encode(value any) error {
-	if a.output == "json" {
-		encoder := json.NewEncoder(a.Out)
-		encoder.SetIndent("", "  ")
-		encoder.SetEscapeHTML(false)
-		return encoder.Encode(value)
-	}
-
-	text, err := yaml.Marshal(value)
-	if err != nil {
+	var encoded bytes.Buffer
+	encoder := json.NewEncoder(&encoded)
+	encoder.SetIndent("", "  ")
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(value); err != nil {
 		return err
 	}
 
-	_, err = fmt.Fprintf(a.Out, "---\n%s", text)
+	text := view.EscapeJSON(encoded.Bytes())
+	if a.output != "json" {
+		converted, err := yaml.JSONToYAML(text)
+		if err != nil {
+			return err
+		}
+		text = append([]byte("---\n"), converted...)
+	}
+
+	_, err := a.Out.Write(text)
 	return err
 }

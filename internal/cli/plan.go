@@ -1,14 +1,15 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/cli-runtime/pkg/resource"
 
+	"github.com/holdfast-dev/holdfast/internal/cli/input"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/plan"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -16,16 +17,21 @@ import (
 
 func (a *app) planCommand() *cobra.Command {
 	var files resource.FilenameOptions
-	var degraded bool
-	planner := plan.Planner{Warn: a.warn}
+	var degraded, all bool
+	planner := plan.Planner{Warn: a.warn, Progress: a.showProgress}
 	command := &cobra.Command{
 		Use:     "plan (-f FILE | -k DIRECTORY | OSD)",
 		GroupID: "inspect",
 		Short:   "Predict what applying a manifest or replacing an OSD would do",
 		Long: `Predict what the operators would do if you applied the manifests: nothing, reload, restart, drain, or refuse.
 The API server validates each object in a dry run, and the operators' own code decides on the live state.
-The manifests can refer to each other.
+The manifests can refer to each other. The worst change comes first, and unchanged objects are only counted.
 For a Ceph OSD, predict its replacement, which needs the Rook toolbox. Nothing is changed.
+
+It needs permission to get, list, create and patch the kinds in the manifests. To check a change against the servers,
+it also needs the following in their namespace, and in that of a NatsConnection: get and list on Holdfast's resources,
+Pods and Services, get on the Secrets with the credentials, and create on pods/portforward. For a cluster, it needs read
+access to the cluster's objects, and list on the operators' Deployments.
 
 Exits with 4 if a change would discard data or credentials. Otherwise, exits with 2 if a change would be rejected or
 blocked, and with 3 if its effect is unknown.`,
@@ -34,27 +40,19 @@ blocked, and with 3 if its effect is unknown.`,
   kubectl holdfast plan osd.5 -n rook-ceph`,
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, osd []string) error {
 			planner.Session = s
-			var result plan.Result
-			var err error
 			if len(osd) > 0 {
-				result.Objects = make([]plan.Object, 1)
-				result.Objects[0], err = planner.PlanOSD(ctx, osd[0], degraded)
-			} else {
-				result.Objects, err = a.planManifests(ctx, planner, files)
+				object, err := planner.PlanOSD(ctx, osd[0], degraded)
+				if err != nil {
+					return err
+				}
+				return a.reportPlan(&plan.Result{Objects: []plan.Object{object}, ShowAll: true})
 			}
+
+			documents, err := input.Read(ctx, files, a.In, *a.kubeFlags.Namespace)
 			if err != nil {
 				return err
 			}
-
-			switch {
-			case result.Has(preview.Discard):
-				a.exitCode = ExitLoss
-			case result.Has(preview.Rejected, preview.Blocked):
-				a.answerNo()
-			case result.Has(preview.Unknown):
-				a.answerUnknown()
-			}
-			return a.print(&result)
+			return a.reportPlan(&plan.Result{Objects: planner.Plan(ctx, documents), ShowAll: all})
 		}),
 	}
 
@@ -62,6 +60,7 @@ blocked, and with 3 if its effect is unknown.`,
 	flags.StringSliceVarP(&files.Filenames, "filename", "f", nil, "File, directory or URL, or - for standard input")
 	flags.StringVarP(&files.Kustomize, "kustomize", "k", "", "Kustomization directory")
 	flags.BoolVarP(&files.Recursive, "recursive", "R", false, "Read the directories in -f recursively")
+	flags.BoolVar(&all, "all", false, "Describe every object, including those that do not change")
 	flags.BoolVar(&planner.ServerSide, "server-side", false, "Predict a server-side apply")
 	flags.StringVar(&planner.FieldManager, "field-manager", "kubectl", "Field manager for --server-side")
 	flags.BoolVar(&planner.ForceConflicts, "force-conflicts", false, "With --server-side, override other field managers")
@@ -79,37 +78,29 @@ blocked, and with 3 if its effect is unknown.`,
 	return a.withOutput(command)
 }
 
-func (a *app) planManifests(
-	ctx context.Context, planner plan.Planner, files resource.FilenameOptions,
-) ([]plan.Object, error) {
-	manifests, err := a.readManifests(files)
-	if err != nil {
-		return nil, err
+// reportPlan prints a plan, and sets the exit code for its worst step.
+func (a *app) reportPlan(result *plan.Result) error {
+	isTotal, err := result.Err()
+	if isTotal {
+		return err
 	}
-	return planner.Plan(ctx, manifests)
+
+	switch {
+	case result.Has(preview.Discard):
+		a.exitCode = ExitLoss
+	case result.Has(preview.Rejected, preview.Blocked):
+		a.answerNo()
+	case result.Has(preview.Unknown) && err == nil:
+		a.answerUnknown()
+	}
+	return cmp.Or(a.print(result), err)
 }
 
-func (a *app) readManifests(files resource.FilenameOptions) ([]*unstructured.Unstructured, error) {
-	infos, err := resource.NewLocalBuilder().Unstructured().FilenameParam(false, &files).Flatten().Do().Infos()
+// readManifests returns the objects that the flags select. It fails if any document is bad.
+func (a *app) readManifests(ctx context.Context, files resource.FilenameOptions) ([]*unstructured.Unstructured, error) {
+	documents, err := input.Read(ctx, files, a.In, *a.kubeFlags.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	if len(infos) == 0 {
-		return nil, errors.New("the input contains no objects")
-	}
-
-	var manifests []*unstructured.Unstructured
-	for _, info := range infos {
-		selected := *a.kubeFlags.Namespace
-		if selected != "" && info.Namespace != "" && info.Namespace != selected {
-			return nil, fmt.Errorf("%s is in namespace %s, but --namespace is %s", info.Name, info.Namespace, selected)
-		}
-
-		manifest, isObject := info.Object.(*unstructured.Unstructured)
-		if !isObject {
-			return nil, fmt.Errorf("%s contains something other than manifests", info.Source)
-		}
-		manifests = append(manifests, manifest)
-	}
-	return manifests, nil
+	return input.Objects(documents)
 }

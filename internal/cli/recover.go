@@ -7,6 +7,7 @@ import (
 	"k8s.io/cli-runtime/pkg/resource"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cli/input"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/recovery"
 )
@@ -30,12 +31,14 @@ If it is interrupted, run it again. Exits with 2 if anything is not restored, in
 that no schedule excludes by name.`,
 		Example: "  kubectl holdfast recover -k clusters/production",
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, _ []string) error {
-			manifests, err := a.readManifests(files)
+			documents, err := input.Read(ctx, files, a.In, *a.kubeFlags.Namespace)
 			if err != nil {
 				return err
 			}
+			if err := r.Load(documents); err != nil {
+				return err
+			}
 
-			r.Manifests = manifests
 			r.Session = s
 			r.Printer = a.printer
 			r.Confirm = a.confirm

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net"
 	"time"
 
@@ -41,7 +40,7 @@ cannot be told yet: something is unhealthy but may still recover, its state is u
 			}
 
 			if len(found.Clusters)+len(found.Resources)+len(found.Objects)+len(found.Schedules)+len(found.Transfers) == 0 {
-				fmt.Fprintf(a.ErrOut, "No Holdfast resources found in %s.\n", status.Scope(s.Namespace))
+				a.note("No Holdfast resources found in " + status.Scope(s.Namespace) + ".")
 				if !watch {
 					a.answerUnknown() // a mistyped namespace must not look healthy
 				}

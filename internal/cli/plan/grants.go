@@ -3,7 +3,6 @@ package plan
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -42,7 +41,7 @@ func (p Planner) checkGrants(ctx context.Context, object *Object, accepted clien
 		if refusal := describeDenial(err); refusal != "" {
 			refusals = append(refusals, refusal)
 		} else if err != nil {
-			p.Warn(fmt.Sprintf("the grants of %s %s are not checked: %v", object.Kind, object.Name, err))
+			object.Steps.Note(preview.Unknown, "The grants cannot be checked: "+err.Error())
 		}
 	}
 

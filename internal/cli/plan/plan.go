@@ -3,21 +3,17 @@
 package plan
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"path"
-	"regexp"
+	"maps"
 	"slices"
-	"strings"
+	"sync"
 
-	corev1 "k8s.io/api/core/v1"
+	"golang.org/x/sync/errgroup"
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/jsonmergepatch"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -26,19 +22,24 @@ import (
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/addresses"
+	"github.com/holdfast-dev/holdfast/internal/cli/input"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/risks"
-	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/bucket"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 )
 
+// concurrency is how many objects are submitted, or predicted, at a time.
+const concurrency = 8
+
 // A Result is the output of the plan command.
 type Result struct {
+	// Objects are in the order of the input.
 	Objects []Object `json:"objects"`
+	// ShowAll makes Print describe every object on its own, including those that do not change.
+	ShowAll bool `json:"-"`
 }
 
 // An Object is the prediction for one manifest.
@@ -46,6 +47,8 @@ type Object struct {
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name"`
+	// File is where the manifest starts, as FILE:LINE.
+	File string `json:"file,omitempty"`
 	// Changes describes each changed field of an existing object.
 	Changes []string      `json:"changes,omitempty"`
 	Steps   preview.Steps `json:"steps"`
@@ -61,6 +64,27 @@ type Object struct {
 	// stored is the object before the change, or nil if it is new.
 	stored           client.Object
 	isInNewNamespace bool
+	// isNew is true for a Holdfast resource that does not exist yet, and isForeign for an object of any other kind.
+	isNew, isForeign bool
+	// err is why the plugin could not plan the object. The steps then report it as Unknown.
+	err error
+}
+
+func (o *Object) fail(err error) {
+	if err != nil {
+		o.err = err
+		o.Steps = preview.Only(preview.Unknown, err.Error())
+	}
+}
+
+// Err returns the first error that kept an object from being planned, and whether every object has such an error.
+func (r *Result) Err() (isTotal bool, err error) {
+	failed := lists.Filter(r.Objects, func(object Object) bool { return object.err != nil })
+	if len(failed) == 0 {
+		return false, nil
+	}
+	first := failed[0]
+	return len(failed) == len(r.Objects), fmt.Errorf("%s: %s %s: %w", first.File, first.Kind, first.Name, first.err)
 }
 
 // Has reports whether any step has one of the actions.
@@ -74,11 +98,15 @@ type Planner struct {
 	// ServerSide, ForceConflicts and FieldManager have the meaning of the kubectl flags.
 	ServerSide, ForceConflicts bool
 	FieldManager               string
-	// Warn reports a limitation of the prediction.
+	// Warn reports a limitation of the prediction. Plan calls it once for each message.
 	Warn func(message string)
+	// Progress, if set, is called whenever Plan has validated or predicted an object.
+	Progress func(activity string, done, total int)
 
 	// input has all manifests that are applied together.
 	input []*unstructured.Unstructured
+	// namespaces has the Namespaces among them.
+	namespaces sets.Set[string]
 	// commit is empty in the preview of a single object.
 	commit commit
 	// nats has the connections that all previews of a plan share.
@@ -87,106 +115,123 @@ type Planner struct {
 	listed map[string][]garagev1beta1.GarageBucket
 }
 
-// Plan returns the predictions for manifests that are applied together. They can refer to each other, in any order.
-func (p Planner) Plan(ctx context.Context, manifests []*unstructured.Unstructured) ([]Object, error) {
+// Plan returns the predictions for documents that are applied together. They can refer to each other, in any order. A
+// document that cannot be planned does not affect the others.
+func (p Planner) Plan(ctx context.Context, documents []input.Document) []Object {
 	p.Session = p.Session.Snapshot()
-	p.input = manifests
 	p.listed = map[string][]garagev1beta1.GarageBucket{}
+	p.namespaces = sets.New[string]()
 	p.commit = newCommit(p.Session.Client)
+	p.Warn = oncePerMessage(p.Warn)
 	p.connect()
 	defer p.nats.Close()
 
-	objects := make([]Object, len(manifests))
-	var first, consumers []func() error
-	for i, manifest := range manifests {
-		object := &objects[i]
-		accepted, err := p.submit(ctx, object, manifest)
-		if err != nil {
-			return nil, fmt.Errorf("%s %s: %w", object.Kind, object.Name, err)
+	objects := make([]Object, len(documents))
+	var dryRuns [][]int
+	for i, document := range documents {
+		objects[i] = p.screen(document)
+		p.input = append(p.input, document.Object)
+		if objects[i].isForeign && objects[i].Kind == "Namespace" {
+			p.namespaces.Insert(objects[i].Name)
 		}
-		if accepted == nil {
-			continue
-		}
-
-		p.commit.add(accepted)
-		predict := func() error { return p.predict(ctx, object, accepted) }
-		if object.Kind == natsjetstream.KindNatsConsumer { // it depends on the prediction for its stream
-			consumers = append(consumers, predict)
-		} else {
-			first = append(first, predict)
+		if len(objects[i].Steps) == 0 {
+			dryRuns = append(dryRuns, []int{i})
 		}
 	}
 
-	for _, predict := range slices.Concat(first, consumers) {
-		if err := predict(); err != nil {
-			return nil, err
+	accepted := make([]client.Object, len(documents))
+	p.run("Validating", dryRuns, func(i int) {
+		typed, err := p.submit(ctx, &objects[i], p.input[i])
+		objects[i].fail(err)
+		if err == nil {
+			accepted[i] = typed
+		}
+	})
+	for _, object := range accepted {
+		if object != nil {
+			p.commit.add(object)
 		}
 	}
 
-	for i, manifest := range manifests {
-		if manifest.GroupVersionKind() == networkingv1.SchemeGroupVersion.WithKind("NetworkPolicy") {
+	p.run("Planning", lanes(accepted), func(i int) {
+		own := accepted[i].DeepCopyObject().(client.Object) // other lanes read the commit's copy
+		objects[i].fail(p.predict(ctx, &objects[i], own))
+	})
+	for i, manifest := range p.input {
+		if objects[i].isForeign && manifest.GroupVersionKind() == networkingv1.SchemeGroupVersion.WithKind("NetworkPolicy") {
 			p.previewPolicy(ctx, &objects[i])
 		}
 	}
-	return objects, nil
+	return objects
+}
+
+// lanes groups the indexes of the accepted objects into sequences that can be predicted concurrently. The clusters of
+// each namespace have their own. The other resources share one, because they compete for names and limits.
+func lanes(accepted []client.Object) [][]int {
+	var resources, consumers []int
+	clusters := map[string][]int{}
+	for i, object := range accepted {
+		switch object.(type) {
+		case nil: // its steps are complete
+		case *natscluster.NatsCluster, *v1beta2.GarageCluster, *garagev1beta1.GarageNode:
+			operator := object.GetObjectKind().GroupVersionKind().Group + "/" + object.GetNamespace()
+			clusters[operator] = append(clusters[operator], i)
+		case *natsjetstream.NatsConsumer: // it depends on the prediction for its stream
+			consumers = append(consumers, i)
+		default:
+			resources = append(resources, i)
+		}
+	}
+	return slices.AppendSeq([][]int{append(resources, consumers...)}, maps.Values(clusters))
+}
+
+// run calls do for each index of each lane. It keeps the order within a lane.
+func (p Planner) run(activity string, lanes [][]int, do func(i int)) {
+	total := len(slices.Concat(lanes...))
+	done := 0
+	var mu sync.Mutex
+	advance := func(by int) {
+		mu.Lock()
+		defer mu.Unlock()
+		done += by
+		if p.Progress != nil && total > 0 {
+			p.Progress(activity, done, total)
+		}
+	}
+
+	advance(0)
+	var group errgroup.Group
+	group.SetLimit(concurrency)
+	for _, lane := range lanes {
+		group.Go(func() error {
+			for _, i := range lane {
+				do(i)
+				advance(1)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // no function fails
+}
+
+// oncePerMessage returns a function that is safe for concurrent use, and drops repetitions.
+func oncePerMessage(warn func(string)) func(string) {
+	var mu sync.Mutex
+	seen := sets.New[string]()
+	return func(message string) {
+		mu.Lock()
+		defer mu.Unlock()
+		if !seen.Has(message) {
+			seen.Insert(message)
+			warn(message)
+		}
+	}
 }
 
 // connect makes all later previews share their reads and connections. The caller must close p.nats.
 func (p *Planner) connect() {
 	p.Session = p.Session.Snapshot()
 	p.nats = p.Session.NATSConnections(overlay{Client: p.Session, commit: p.commit})
-}
-
-// submit validates a manifest, and returns what the API server would store. It returns nil if the object's steps are
-// already complete.
-func (p Planner) submit(
-	ctx context.Context, object *Object, manifest *unstructured.Unstructured,
-) (client.Object, error) {
-	*object = Object{Kind: manifest.GetKind(), Namespace: manifest.GetNamespace(), Name: manifest.GetName()}
-	if !kube.OwnsGroup(manifest.GroupVersionKind().Group) {
-		object.Steps = preview.Only(preview.Skipped, "Not a Holdfast resource.")
-		p.commit.addIfReferable(manifest, p.Session.Namespace)
-		return nil, nil
-	}
-
-	object.Namespace = cmp.Or(object.Namespace, p.Session.Namespace)
-	manifest.SetNamespace(object.Namespace)
-	live := &unstructured.Unstructured{}
-	live.SetGroupVersionKind(manifest.GroupVersionKind())
-	if err := p.Session.Get(ctx, client.ObjectKeyFromObject(manifest), live); client.IgnoreNotFound(err) != nil {
-		return nil, err
-	}
-
-	replicas, _, _ := unstructured.NestedInt64(manifest.Object, "spec", "storage", "replicas")
-	object.setsReplicas = replicas > 0
-	err := p.dryRun(ctx, manifest, live)
-	if apierrors.IsNotFound(err) && p.declaresNamespace(object.Namespace) {
-		object.isInNewNamespace = true
-		err = p.dryRunElsewhere(ctx, manifest, err)
-	}
-
-	switch {
-	case isRejection(err):
-		cause := boilerplate.ReplaceAllString(err.Error(), "")
-		object.Steps = preview.Only(preview.Rejected, hideSecrets(cause, manifest))
-		return nil, nil
-	case apierrors.IsNotFound(err): // the namespace
-		object.Steps = preview.Only(preview.Unknown, err.Error())
-		object.Risks = risksOf(manifest)
-		return nil, nil
-	case err != nil:
-		return nil, err
-	}
-
-	if live.GetUID() != "" {
-		object.Changes = changes(live, manifest)
-		object.stored, err = toTyped(live)
-		if err != nil {
-			return nil, err
-		}
-	}
-	object.Risks = risksOf(manifest)
-	return toTyped(manifest)
 }
 
 // predict sets the steps of an object that the API server has accepted.
@@ -196,11 +241,19 @@ func (p Planner) predict(ctx context.Context, object *Object, accepted client.Ob
 	if !isCluster || !object.isInNewNamespace {
 		object.Steps, err = p.Preview(ctx, accepted)
 	}
+	if err != nil && !denial.MatchString(err.Error()) {
+		return err
+	}
 	if err != nil {
-		return fmt.Errorf("%s %s: %w", object.Kind, object.Name, err)
+		object.Steps = preview.Only(preview.Unknown, err.Error())
 	}
 
 	p.checkGrants(ctx, object, accepted)
+	if denied := takeDenials(object); len(denied) > 0 {
+		p.predictFromResources(ctx, object, accepted, denied)
+		p.Warn = func(string) {} // the steps already say that checks are missing
+	}
+
 	object.Ignored = p.ignoredSettings(ctx, object, accepted)
 	if len(object.Steps) == 0 {
 		object.Steps = defaultSteps(*object)
@@ -225,7 +278,7 @@ func (p Planner) previewAddresses(ctx context.Context, object *Object, accepted 
 		Steps:   object.Steps,
 		Secrets: p.commit.secrets(object.Namespace),
 	}.Preview(ctx)
-	if err != nil {
+	if err != nil && (len(object.Changes) > 0 || !apierrors.IsForbidden(err)) {
 		p.Warn(fmt.Sprintf("the addresses of %s %s are not compared: %v", object.Kind, object.Name, err))
 	}
 	return withDistinctTargets(steps)
@@ -249,31 +302,6 @@ func cautionOf(object client.Object) string {
 	return ""
 }
 
-func (p Planner) declaresNamespace(name string) bool {
-	return slices.ContainsFunc(p.input, func(manifest *unstructured.Unstructured) bool {
-		return manifest.GetKind() == "Namespace" && manifest.GetName() == name
-	})
-}
-
-// dryRunElsewhere is dryRun for a manifest whose namespace does not exist yet. It returns missing unless another
-// namespace accepts the manifest, or finds it invalid.
-func (p Planner) dryRunElsewhere(ctx context.Context, manifest *unstructured.Unstructured, missing error) error {
-	namespace := manifest.GetNamespace()
-	defer manifest.SetNamespace(namespace)
-
-	standIn := p.Session.Namespace
-	if standIn == namespace {
-		standIn = metav1.NamespaceDefault
-	}
-	manifest.SetNamespace(standIn)
-
-	err := client.WithFieldValidation(p.Session.DryRun(), metav1.FieldValidationStrict).Create(ctx, manifest)
-	if err == nil || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) {
-		return err
-	}
-	return missing
-}
-
 func risksOf(manifest *unstructured.Unstructured) []string {
 	typed, err := toTyped(manifest)
 	if err != nil { // the API server will reject it
@@ -293,113 +321,4 @@ func defaultSteps(object Object) preview.Steps {
 		return preview.Only(preview.Update, "The object is updated.")
 	}
 	return preview.Only(preview.None, "Nothing changes.")
-}
-
-// dryRun replaces the manifest with the object that the API server would store.
-func (p Planner) dryRun(ctx context.Context, manifest, live *unstructured.Unstructured) error {
-	c := client.WithFieldValidation(p.Session.DryRun(), metav1.FieldValidationStrict)
-	body, err := manifest.MarshalJSON()
-	switch {
-	case err != nil:
-		return err
-	case p.ServerSide:
-		return c.Patch(ctx, manifest, client.RawPatch(types.ApplyPatchType, body),
-			&client.PatchOptions{FieldManager: p.FieldManager, Force: &p.ForceConflicts})
-	case live.GetUID() == "":
-		return c.Create(ctx, manifest)
-	}
-
-	current, err := live.MarshalJSON()
-	if err != nil {
-		return err
-	}
-
-	applied := live.GetAnnotations()[corev1.LastAppliedConfigAnnotation]
-	// kubectl records an empty map of annotations, whose absence here would delete those of other tools.
-	if manifest.GetAnnotations() == nil {
-		manifest.SetAnnotations(map[string]string{})
-		body, _ = manifest.MarshalJSON()
-	}
-
-	patch, err := jsonmergepatch.CreateThreeWayJSONMergePatch([]byte(applied), body, current)
-	if err != nil {
-		return err
-	}
-	return c.Patch(ctx, manifest, client.RawPatch(types.MergePatchType, patch))
-}
-
-// isRejection reports whether validation or admission refused the object, as opposed to RBAC refusing the user.
-func isRejection(err error) bool {
-	isDeniedByAdmission := apierrors.IsForbidden(err) && !strings.Contains(err.Error(), "is forbidden: User ")
-	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsConflict(err) || isDeniedByAdmission
-}
-
-// boilerplate matches what precedes the cause of a rejection. For a decoding error, that is the whole object.
-var boilerplate = regexp.MustCompile(`^.*strict decoding error: |^\S+ "[^"]*" is invalid: |<nil>: |` +
-	`Invalid value: "object": `)
-
-var colors = map[preview.Action]view.Color{
-	preview.Restart:   view.Yellow,
-	preview.Stop:      view.Yellow,
-	preview.Drain:     view.Yellow,
-	preview.Remove:    view.Yellow,
-	preview.Replace:   view.Yellow,
-	preview.Rebalance: view.Yellow,
-	preview.Wait:      view.Yellow,
-	preview.Unknown:   view.Yellow,
-	preview.Skipped:   view.Cyan,
-	preview.Caution:   view.Yellow,
-	preview.Keep:      view.Yellow,
-	preview.Migrate:   view.Red,
-	preview.Blocked:   view.Red,
-	preview.Rejected:  view.Red,
-	preview.Discard:   view.Red,
-}
-
-// Print writes the result for people.
-func (r *Result) Print(p *view.Printer) {
-	for _, object := range r.Objects {
-		p.Heading(object.Kind + " " + path.Join(object.Namespace, object.Name))
-		for _, change := range object.Changes {
-			p.Field(view.Plain, "Change", change)
-		}
-		PrintSteps(p, object.Steps)
-		for _, risk := range object.Risks {
-			p.Field(view.Yellow, "Risk", risk+".")
-		}
-		for _, ignored := range object.Ignored {
-			p.Field(view.Yellow, "Ignored", ignored+".")
-		}
-		if object.Grants != "" {
-			p.Field(view.Bold, "Next", "Have the owner of each namespace apply this, or add it to the change:")
-			p.Manifest(object.Grants)
-		}
-	}
-
-	if !r.Has(preview.Discard) {
-		return
-	}
-	// The summary comes last, where a long plan cannot hide it.
-	p.Heading("DATA LOSS: this change discards the following without further confirmation")
-	for _, object := range r.Objects {
-		for _, phrase := range object.Steps.Loss().Phrases() {
-			p.Field(view.Red, "Lost", phrase+" ("+object.Kind+" "+path.Join(object.Namespace, object.Name)+")")
-		}
-	}
-}
-
-// maxTargetBytes is enough to name every member of a large cluster.
-const maxTargetBytes = 600
-
-// PrintSteps writes one field per step.
-func PrintSteps(p *view.Printer, steps preview.Steps) {
-	for _, step := range steps {
-		text := step.Reason
-		if len(step.Loss) > 0 {
-			text = step.Loss.String() + ", because " + step.Reason
-		} else if len(step.Targets) > 0 {
-			text = msgfmt.Because(msgfmt.Within(step.Targets, maxTargetBytes), step.Reason)
-		}
-		p.Field(cmp.Or(colors[step.Action], view.Green), string(step.Action), text)
-	}
 }

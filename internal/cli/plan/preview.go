@@ -105,7 +105,8 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 	case *natsjetstream.NatsStream, *natsjetstream.NatsConsumer, *natsjetstream.NatsKeyValue,
 		*natsjetstream.NatsObjectStore:
 		id := p.Session.OwnerID(ctx, kube.JetStreamController, object.GetNamespace())
-		steps = jetstreamcontroller.Preview(ctx, c, p.nats, id, p.site(ctx), p.commit, object)
+		// This controller expects some denials in an installation with watchNamespaces, and reports the others itself.
+		steps = jetstreamcontroller.Preview(ctx, c.Client, p.nats, id, p.site(ctx), p.commit, object)
 	}
 
 	if skipped := c.Skipped(); skipped != nil {

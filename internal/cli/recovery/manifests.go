@@ -181,7 +181,7 @@ func (r *Recovery) apply(ctx context.Context, stages ...stage) error {
 				continue
 			}
 			if err := r.applyManifest(ctx, manifest); err != nil {
-				return fmt.Errorf("applying %s %s: %w", manifest.GetKind(), manifest.GetName(), err)
+				return fmt.Errorf("applying %s %s of %s: %w", manifest.GetKind(), manifest.GetName(), r.places[manifest], err)
 			}
 		}
 	}

@@ -43,6 +43,8 @@ type Recovery struct {
 	Follow   func(context.Context, *v1alpha1.HoldfastRestore) error
 	Withdraw func(*v1alpha1.HoldfastRestore)
 
+	// places has the file and the line of each manifest.
+	places  map[*unstructured.Unstructured]string
 	folders []folder
 	// identities are the Secrets that must be in use in the end, and secrets those among them to create.
 	identities, secrets []corev1.Secret

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode"
 
 	"golang.org/x/term"
 	"k8s.io/apimachinery/pkg/util/duration"
@@ -33,14 +32,17 @@ const (
 const (
 	maxWidth   = 110
 	labelWidth = 17
+	eraseLine  = "\x1b[K"
 )
 
-// A Printer writes headings, labelled text and tables.
+// A Printer writes headings, labelled text and tables. Every method escapes its arguments, so text from a manifest or
+// a server can neither control the terminal nor start a line.
 type Printer struct {
 	out             io.Writer
 	width           int
 	terminal, color bool
 	started         bool
+	hasProgress     bool
 }
 
 // New returns a printer. It uses color on a terminal, unless NO_COLOR is set.
@@ -72,17 +74,40 @@ func (p *Printer) paint(color Color, text string) string {
 }
 
 // Line writes one line.
-func (p *Printer) Line(text string) {
+func (p *Printer) Line(text string) { p.write(Escape(text)) }
+
+// write writes a line whose text is escaped already.
+func (p *Printer) write(line string) {
+	p.EndProgress()
 	p.started = true
-	fmt.Fprintln(p.out, text)
+	fmt.Fprintln(p.out, line)
 }
+
+// Progress shows a bar on a terminal, until the next output replaces it. It does nothing to other outputs.
+func (p *Printer) Progress(activity string, done, total int) {
+	if p.terminal {
+		fmt.Fprint(p.out, eraseLine+Escape(activity)+" "+Bar(done, total)+"\r")
+		p.hasProgress = true
+	}
+}
+
+// EndProgress removes the bar.
+func (p *Printer) EndProgress() {
+	if p.hasProgress {
+		fmt.Fprint(p.out, eraseLine)
+		p.hasProgress = false
+	}
+}
+
+// Prompt starts a paragraph with a question, and leaves the cursor behind it.
+func (p *Printer) Prompt(question string) { fmt.Fprint(p.out, "\n"+Escape(question)+" ") }
 
 // Heading starts a section.
 func (p *Printer) Heading(text string) {
 	if p.started {
 		p.Line("")
 	}
-	p.Line(p.paint(Bold, text))
+	p.write(p.paint(Bold, Escape(text)))
 }
 
 // words matches one word, or a command up to the end of its sentence, which must stay on one line to be copied.
@@ -92,12 +117,12 @@ var words = regexp.MustCompile(`kubectl\s.*?(?:[.;] |$)|\S+`)
 func (p *Printer) Field(color Color, label, text string) {
 	const indent = "  "
 	const prefixWidth = labelWidth - 1 // each word brings its own leading space
-	prefix := indent + p.paint(color, fmt.Sprintf("%-*s", prefixWidth-len(indent), label))
+	prefix := indent + p.paint(color, fmt.Sprintf("%-*s", prefixWidth-len(indent), Escape(label)))
 
 	line := ""
 	for _, word := range words.FindAllString(Printable(text), -1) {
 		if line != "" && labelWidth+len(line)+len(word) > p.width {
-			p.Line(prefix + line)
+			p.write(prefix + line)
 			prefix = strings.Repeat(" ", prefixWidth)
 			line = ""
 		}
@@ -105,7 +130,7 @@ func (p *Printer) Field(color Color, label, text string) {
 	}
 
 	if line != "" {
-		p.Line(prefix + line)
+		p.write(prefix + line)
 	}
 }
 
@@ -118,8 +143,13 @@ func (p *Printer) Command(command string) {
 
 // Manifest writes YAML without indentation, so that it can be pasted. It writes nothing if the text is empty.
 func (p *Printer) Manifest(text string) {
-	if text != "" {
-		p.Line("\n" + strings.TrimSuffix(text, "\n"))
+	if text == "" {
+		return
+	}
+
+	p.Line("")
+	for line := range strings.Lines(text) {
+		p.Line(strings.TrimSuffix(line, "\n"))
 	}
 }
 
@@ -137,12 +167,6 @@ func (p *Printer) Table(rows [][]string) {
 		fmt.Fprintln(table, "  "+strings.Join(cells, "\t"))
 	}
 	_ = table.Flush()
-}
-
-// Printable returns text on one line and without control characters, which a server could use to control the terminal.
-func Printable(text string) string {
-	isSeparator := func(r rune) bool { return r == ' ' || unicode.IsControl(r) }
-	return strings.Join(strings.FieldsFunc(text, isSeparator), " ")
 }
 
 // Bar returns a progress bar with its numbers. total must be positive.

@@ -3,7 +3,6 @@
 package plugin
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/onsi/gomega"
@@ -24,11 +23,10 @@ func TestErrorsAreOneLine(t *testing.T) {
 	valid := manifest("NatsCluster", "demo", "version: 2.15.4, replicas: 3")
 	check(map[string]string{
 		"status cephcluster/ceph": "the CRD for CephCluster.ceph.rook.io is not installed",
-		"plan -f " + f.file(strings.Replace(valid, "NatsCluster", "NatsKluster", 1)): "the CRD for NatsKluster",
 
 		"plan -f absent.yaml":                 "does not exist",
-		"plan -f " + f.file("a: [\nb"):        "error parsing",
-		"plan -f " + f.file("replicas: 3"):    "'Kind' is missing",
+		"recover -f " + f.file("a: [\nb"):     "manifest.yaml:1: invalid YAML",
+		"recover -f " + f.file("replicas: 3"): "with apiVersion and kind",
 		"plan -f " + f.file(""):               "no objects",
 		"plan -f " + f.file(valid):            "no Deployment of nats-cluster-controller",
 		"status absent":                       "not found in namespace",

@@ -33,7 +33,10 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 )
 
-func TestMain(m *testing.M) { env.Parallel(m, 6) }
+func TestMain(m *testing.M) {
+	runAsPlugin()
+	env.Parallel(m, 6)
+}
 
 const (
 	timeout     = 10 * time.Minute
@@ -52,10 +55,15 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	t.Parallel()
-	f := &fixture{Fixture: env.NewFixture(t, timeout)}
+	return newSerialFixture(t)
+}
+
+func newSerialFixture(tb testing.TB) *fixture {
+	tb.Helper()
+	f := &fixture{Fixture: env.NewFixture(tb, timeout)}
 	role, err := os.ReadFile("../../../config/rbac/kubectl-holdfast.yaml")
 	f.Must(err)
-	f.become(env.Decode(t, role)[0])
+	f.become(env.Decode(tb, role)[0])
 	return f
 }
 

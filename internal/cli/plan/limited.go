@@ -1,0 +1,177 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/discard"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
+)
+
+// denial matches the API server's message for a request that RBAC denies. The controllers pass it on only as text.
+var denial = regexp.MustCompile(
+	`is forbidden: User "[^"]*" cannot (\w+) resource "([^"]+)" in API group "[^"]*"(?: in the namespace "([^"]+)")?`)
+
+// takeDenials removes the Unknown steps that a missing permission has caused, and returns those permissions.
+func takeDenials(object *Object) (permissions []string) {
+	object.Steps = slices.DeleteFunc(object.Steps, func(step preview.Step) bool {
+		match := denial.FindStringSubmatch(step.Reason)
+		if match == nil || step.Action != preview.Unknown {
+			return false
+		}
+
+		scope := "in all namespaces"
+		if match[3] != "" {
+			scope = "in namespace " + match[3]
+		}
+		permissions = append(permissions, match[1]+" "+match[2]+" "+scope)
+		return true
+	})
+	return lists.Unique(permissions)
+}
+
+// predictFromResources completes a prediction that lacks the given permissions, from the spec and the status of the
+// user's own resources. The result stays Unknown unless the operator has nothing new to do.
+func (p Planner) predictFromResources(ctx context.Context, object *Object, accepted client.Object, denied []string) {
+	isLabel := func(change string) bool { return strings.HasPrefix(change, "metadata.labels.") }
+	if object.stored != nil && lists.All(object.Changes, isLabel) {
+		if waits := waitsOf(object.stored); wait.NeedsUser(waits) {
+			object.Steps.Note(preview.Wait, wait.Message(waits))
+		}
+		return
+	}
+
+	switch accepted := accepted.(type) {
+	case *natsjetstream.NatsStream:
+		object.Steps.Note(preview.Blocked, p.describeConflict(ctx, accepted))
+		object.Steps = append(object.Steps, estimateLoss(object.stored, accepted)...)
+	case *natsjetstream.NatsKeyValue, *natsjetstream.NatsObjectStore:
+		object.Steps = append(object.Steps, estimateLoss(object.stored, accepted)...)
+	case *garagev1beta1.GarageBucket:
+		isRule := func(change string) bool { return strings.HasPrefix(change, "spec.lifecycle.") }
+		if slices.ContainsFunc(object.Changes, isRule) && accepted.Spec.Lifecycle != nil {
+			object.Steps.Note(preview.Unknown, "The change of spec.lifecycle can expire stored objects.")
+		}
+	}
+
+	if !object.Steps.Has(preview.Blocked, preview.Create, preview.Adopt, preview.Update) {
+		steps := defaultSteps(*object)
+		if object.stored == nil && adopts(accepted) {
+			steps[0].Action = preview.Adopt
+		}
+		object.Steps = append(steps, object.Steps...)
+	}
+	object.Steps.Note(preview.Unknown, fmt.Sprintf("The servers can still refuse the change, or discard data. "+
+		"Checking that needs permission to %s. For all permissions: kubectl holdfast plan --help", msgfmt.Names(denied)))
+}
+
+func waitsOf(object client.Object) common.Waits {
+	var parsed struct {
+		Status struct {
+			Waits common.Waits `json:"waits"`
+		} `json:"status"`
+	}
+	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
+	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &parsed) // every kind has this shape, or no waits
+	return parsed.Status.Waits
+}
+
+// adopts reports whether a new resource only takes over something that exists.
+func adopts(object client.Object) bool {
+	switch object := object.(type) {
+	case *garagev1beta1.GarageBucket:
+		return object.Spec.BucketID != ""
+	case *natsjetstream.NatsStream, *natsjetstream.NatsConsumer, *natsjetstream.NatsKeyValue,
+		*natsjetstream.NatsObjectStore:
+		return managed.View(object).AdoptionPolicy == natsjetstream.AdoptionAdopt
+	}
+	return false
+}
+
+// describeConflict names a running NatsStream of the same namespace and connection that has the stream's name or one of
+// its subjects. It returns "" if it finds none.
+func (p Planner) describeConflict(ctx context.Context, stream *natsjetstream.NatsStream) string {
+	var all natsjetstream.NatsStreamList
+	_ = p.Session.List(ctx, &all, client.InNamespace(stream.Namespace)) // the result is Unknown anyway
+	connection := func(s *natsjetstream.NatsStream) string {
+		return s.Spec.ConnectionRef.NamespaceFrom(s.Namespace) + "/" + s.Spec.ConnectionRef.Name
+	}
+
+	for _, other := range withPlanned(p.commit, stream.Namespace, all.Items) {
+		if other.Name == stream.Name || connection(&other) != connection(stream) || !managed.View(&other).WasApplied() {
+			continue
+		}
+		if name := managed.View(stream).Spec.Name; name == managed.View(&other).Spec.Name {
+			return fmt.Sprintf("NatsStream %s already manages stream %s. Rename one of them.", other.Name, name)
+		}
+
+		for _, own := range stream.Spec.Subjects {
+			for _, taken := range other.Spec.Subjects {
+				if wildcard.Overlap(own, taken) {
+					return fmt.Sprintf("Subject %s overlaps %s of NatsStream %s. Change one of them.", own, taken, other.Name)
+				}
+			}
+		}
+	}
+	return ""
+}
+
+// estimateLoss returns what the edit of a stream or bucket discards according to its status. If the status cannot show
+// that, it names the fields that would discard something from a full stream. stored can be nil.
+func estimateLoss(stored, accepted client.Object) (steps preview.Steps) {
+	if stored == nil {
+		return nil
+	}
+
+	before := managed.View(stored)
+	current, oldErr := before.Declared()
+	declared, err := managed.View(accepted).Declared()
+	if err != nil {
+		return preview.Only(preview.Blocked, err.Error())
+	}
+	if oldErr != nil || !before.IsApplied() { // the stored spec does not describe the server
+		return nil
+	}
+
+	server := before.Status.Server
+	current = current.With(config.Config{"name": before.Spec.ServerName()}).WithInt("num_replicas", server.ReplicaCount)
+	desired := config.Merge(current, declared) // a removed field is not reset if that discards anything
+	reported := &jsapi.Info{Config: current, State: jsapi.State{Messages: server.Messages}}
+	if server.Bytes != nil {
+		reported.State.Bytes = server.Bytes.Value()
+	}
+
+	counted := current
+	for _, field := range []string{"max_msgs", "max_bytes", "num_replicas"} {
+		counted = counted.WithInt(field, desired.Int(field))
+	}
+	known := discard.StreamUpdate(reported, counted.With(config.Config{"discard": desired["discard"]}), nil)
+	steps.Discard("the spec changes "+before.Spec.FieldNames(known.Fields)+" (counted from the status)", known.Loss)
+
+	const plenty = 1 << 50
+	full := &jsapi.Info{Config: current, Time: time.Now(), State: jsapi.State{Messages: plenty, Bytes: plenty}}
+	possible := slices.DeleteFunc(discard.StreamUpdate(full, desired, nil).Fields, func(field string) bool {
+		return slices.Contains(known.Fields, field)
+	})
+	if len(possible) > 0 {
+		steps.Note(preview.Unknown, "The change of "+before.Spec.FieldNames(possible)+" can discard stored messages.")
+	}
+	return steps
+}

@@ -1,0 +1,151 @@
+//go:build integration
+
+package plugin
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/onsi/gomega"
+	"k8s.io/cli-runtime/pkg/genericiooptions"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+
+	"github.com/holdfast-dev/holdfast/internal/cli"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+)
+
+const pluginName = "kubectl-holdfast"
+
+// runAsPlugin makes the test binary the plugin, if it was started under that name.
+func runAsPlugin() {
+	if filepath.Base(os.Args[0]) == pluginName {
+		streams := genericiooptions.IOStreams{In: os.Stdin, Out: os.Stdout, ErrOut: os.Stderr}
+		os.Exit(cli.Run(context.Background(), os.Args[1:], streams))
+	}
+}
+
+// newShell returns a function that runs a command in dir, with the real kubectl and the plugin on its PATH.
+func (f *fixture) newShell(dir, kubeconfig string) func(command string) result {
+	home := f.TempDir()
+	self, err := os.Executable()
+	f.Must(err)
+	f.Must(os.Symlink(self, filepath.Join(home, pluginName)))
+	path := strings.Join([]string{home, os.Getenv("KUBEBUILDER_ASSETS"), os.Getenv("PATH")}, ":")
+
+	return func(command string) result {
+		var stdout, stderr strings.Builder
+		shell := exec.CommandContext(f.Context(), "sh", "-c", command)
+		shell.Dir = dir
+		shell.Env = []string{"HOME=" + home, "PATH=" + path, "KUBECONFIG=" + kubeconfig}
+		shell.Stdout = &stdout
+		shell.Stderr = &stderr
+		_ = shell.Run() // the result has the exit code
+		return result{code: shell.ProcessState.ExitCode(), stdout: stdout.String(), stderr: stderr.String()}
+	}
+}
+
+// editRole returns a chart's edit role as a Role, which is what a RoleBinding makes of it.
+func (f *fixture) editRole(chart, values string) client.Object {
+	text, err := exec.CommandContext(f.Context(), os.Getenv("HOLDFAST_HELM"), "template", chart, "../../../charts/"+chart,
+		"--set", values).CombinedOutput()
+	f.Expect(err).NotTo(gomega.HaveOccurred(), string(text))
+	for _, object := range env.Decode(f.TB, text) {
+		if object.GetKind() == "ClusterRole" && object.GetName() == chart+"-edit" {
+			object.SetKind("Role")
+			object.SetNamespace(f.Namespace)
+			return object
+		}
+	}
+	f.Fatal("the chart has no edit role")
+	return nil
+}
+
+// startOrders creates a stream with 100 messages, and returns its manifest.
+func (f *fixture) startOrders() string {
+	js := f.connectToExternalNATS()
+	orders := manifest("NatsStream", "orders", `connectionRef: {name: demo}, subjects: ["orders.>"]`)
+	f.Must(f.apply(orders))
+	f.await("status", 0, "NatsStream 1/1")
+	for range 100 {
+		f.ok(js.Publish(f.Context(), "orders.new", nil))
+	}
+
+	orders = withSpec(orders, "description: counted") // the edit refreshes the status
+	f.Must(f.apply(orders))
+	f.AwaitStatus("NatsStream", "orders", "server: {messages: 100}")
+	return orders
+}
+
+func withSpec(text, field string) string {
+	return strings.Replace(text, "spec: {", "spec: {"+field+", ", 1)
+}
+
+func TestTeamPlansWithTheEditRoles(t *testing.T) {
+	f := newFixture(t)
+	orders := f.startOrders()
+	platform := f.Env.Namespace(t)
+	shared := "clusterRef: {name: garage, namespace: " + platform + "}"
+	existing := orders + manifest("GarageBucket", "old", shared) + manifest("GarageKey", "old", shared)
+	f.Must(f.apply(existing))
+
+	team := f.Env.UserWithRole(t, f.editRole("holdfast-garage", "controller.image.repository=a"),
+		f.editRole("holdfast-nats", "cluster.image.repository=a,auth.image.repository=a,jetstream.image.repository=a"))
+	f.kubeconfig = env.Kubeconfig(t, team, f.Namespace)
+	f.Expect(f.await("plan -f "+f.file(existing), 0, "3 unchanged").stderr).To(gomega.BeEmpty())
+
+	added := f.expect("plan -f "+f.file(existing+manifest("NatsStream", "audit", "connectionRef: {name: demo}")+
+		manifest("GarageBucket", "data", shared)), cli.ExitUnknown, "Create audit", "Create data", "3 unchanged",
+		"needs permission to list pods in namespace "+f.Namespace, "garageclusters in namespace "+platform)
+	f.Expect(added.String()).NotTo(gomega.MatchRegexp("not ready|Warning"))
+
+	refunds := manifest("NatsStream", "refunds", "connectionRef: {name: demo}, subjects: [orders.refund]")
+	f.expect("plan -f "+f.file(refunds), cli.ExitNo, "Blocked Subject orders.refund overlaps orders.> of NatsStream orders")
+	f.expect("plan -f "+f.file(withSpec(orders, "maxMsgs: 10")), cli.ExitLoss, "90 messages of stream orders")
+	f.expect("plan -f "+f.file(withSpec(orders, "maxAge: 1h")), cli.ExitUnknown, "maxAge can discard stored messages")
+	f.Expect(f.expect("plan -f "+f.file(withSpec(orders, "maxMsgs: 1000")), cli.ExitUnknown, "Update").stdout).
+		NotTo(gomega.ContainSubstring("Discard"))
+
+	f.expect("plan -f "+f.file(manifest("NatsCluster", "own", "version: 2.15.4, replicas: 3")), cli.ExitUnknown,
+		"Create own", "needs permission to list deployments in all namespaces")
+}
+
+func TestDocumentedCIJobRunsWithItsRole(t *testing.T) {
+	f := newFixture(t)
+	orders := f.startOrders()
+	const page = "plan-in-ci.md"
+	text, err := os.ReadFile("../../../docs/how-to/" + page)
+	f.Must(err)
+	var pipeline struct {
+		Plan struct {
+			Script       []string `json:"script"`
+			AllowFailure struct {
+				ExitCodes []int `json:"exit_codes"`
+			} `json:"allow_failure"`
+		} `json:"plan"`
+	}
+	f.Must(yaml.UnmarshalStrict(regexp.MustCompile("(?s)```yaml\n(plan:.*?)```").FindSubmatch(text)[1], &pipeline))
+	f.Expect(pipeline.Plan.AllowFailure.ExitCodes).To(gomega.ConsistOf(cli.ExitUnknown))
+
+	role := env.Pages(t)[page][0]
+	role.SetNamespace(f.Namespace)
+	dir := t.TempDir()
+	f.Must(os.Mkdir(filepath.Join(dir, "manifests"), 0o700))
+	shell := f.newShell(dir, env.Kubeconfig(t, f.Env.UserWithRole(t, role), "default"))
+	job := func(manifests string) string {
+		f.Must(os.WriteFile(filepath.Join(dir, "manifests", "all.yaml"), []byte(manifests), 0o600))
+		return shell(strings.ReplaceAll(strings.Join(pipeline.Plan.Script, " && "), "team-a", f.Namespace)).String()
+	}
+
+	f.Eventually(job).WithArguments(orders).Should(exitWith(0, "1 unchanged"))
+	f.Expect(job(withSpec(orders, "maxMsgs: 10"))).To(exitWith(cli.ExitLoss))
+	f.Expect(job(withSpec(orders, "maxMessages: 10"))).To(exitWith(cli.ExitNo, "Rejected"))
+	f.Expect(job(orders + manifest("GarageBucket", "data", "clusterRef: {name: garage}"))).
+		To(exitWith(cli.ExitUnknown, fmt.Sprintf("GarageBucket %s/data Create", f.Namespace)))
+}
