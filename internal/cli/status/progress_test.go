@@ -32,7 +32,7 @@ func TestProgressLogExplainsOnlySlowOrBlockedSteps(t *testing.T) {
 		{
 			second:    204,
 			operation: Operation{Name: "Drain", Causes: []string{"c\x1b[2J"}, Blocked: true},
-			want:      "Action needed Drain Cause c [2J",
+			want:      "Action needed Drain Cause c\\x1b[2J",
 		},
 		{second: 400, operation: Operation{Name: "Drain", Causes: []string{"c\x1b[2J"}, Blocked: true}, want: ""},
 	} {
