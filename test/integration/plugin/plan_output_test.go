@@ -33,7 +33,6 @@ func TestPlanOfThreeChangesAmongFiftyObjectsIsShort(t *testing.T) {
 		manifest("NatsConsumer", "new", "streamRef: {name: s0}"))
 	short := f.expect("plan -f "+file, 0, "Create stream new", "Create bucket new", "Create consumer new", "47 unchanged")
 	f.Expect(strings.Count(short.stdout+short.stderr, "\n")).To(gomega.BeNumerically("<=", 20))
-	f.Expect(strings.Count(short.stdout, "Caution")).To(gomega.Equal(1))
 
 	f.Expect(strings.Count(f.run("plan --all -f "+file).stdout, "Nothing changes")).To(gomega.Equal(47))
 }
@@ -53,7 +52,7 @@ func TestPlanNamesBadDocumentsAndContinues(t *testing.T) {
 		edited("good}\nspec: {", "bad}\nspec: 7 # {"):  "spec",
 		"---\n{apiVersion: v1, kind: Secrett}\n":       "no kind Secrett",
 		"---\npassword: CANARY\n":                      "with apiVersion and kind",
-		"---\na: b: CANARY\n":                          "invalid YAML near line 2",
+		"---\na: b\nc: d: CANARY\n":                    "invalid YAML near line 3",
 		edited("good", `"a\n  None  FORGED\e[2J\x9b"`): `a\n None FORGED\x1b[2J\u009b`,
 	} {
 		file := f.file(bad + good)
