@@ -55,6 +55,7 @@ nav:
           - concepts/garage.md
           - concepts/nats.md
           - how-to/kubectl-plugin.md
+          - how-to/plan-in-ci.md
       - Ten ordinary tasks:
           - Install from a clone: install.md
           - Give an application a bucket and a key: how-to/garage-clients.md

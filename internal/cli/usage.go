@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -31,7 +30,7 @@ Exits with 3 if a server did not answer, or if nothing was found.`,
 			}
 
 			if found.IsEmpty() {
-				fmt.Fprintf(a.ErrOut, "No buckets, keys, streams or accounts found in %s.\n", status.Scope(s.Namespace))
+				a.note("No buckets, keys, streams or accounts found in " + status.Scope(s.Namespace) + ".")
 			}
 			if found.IsEmpty() || len(found.Failures) > 0 {
 				a.answerUnknown()
