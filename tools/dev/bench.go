@@ -145,6 +145,11 @@ var goals = map[string]float64{
 	"Large/garage cpu/bare":        1.05,
 	"Large/garage rollout/servers": 1.5,
 
+	"Plan/all time/kubectl":           1.5,
+	"Plan/all requests/kubectl":       1.5,
+	"Plan/adoptions time/kubectl":     1.5,
+	"Plan/adoptions requests/kubectl": 1.5,
+
 	"NATSScrub time/read":      2,
 	"NATSScrub heap-MiB":       64,
 	"NATSScrub publish-loss-%": 10,

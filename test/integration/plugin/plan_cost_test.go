@@ -31,7 +31,7 @@ type estate struct {
 	dir   string
 }
 
-var estateFiles = []string{"all.yaml", "adoptions.yaml"}
+var estateFiles = []string{"all", "adoptions"}
 
 func newEstate(f *fixture, size int, withGarage bool) *estate {
 	e := &estate{fixture: f, dir: f.TempDir()}
@@ -114,7 +114,8 @@ func (e *estate) measure(command string) cost {
 }
 
 func (e *estate) compare(file string) (plan, dryRun cost) {
-	return e.measure("kubectl holdfast plan -f " + file), e.measure("kubectl apply --dry-run=server -f " + file)
+	input := " -f " + file + ".yaml"
+	return e.measure("kubectl holdfast plan" + input), e.measure("kubectl apply --dry-run=server" + input)
 }
 
 func (e *estate) expectFewRequests() {
@@ -153,10 +154,10 @@ func BenchmarkPlan(b *testing.B) {
 				planTime += plan.elapsed
 				dryRunTime += dryRun.elapsed
 			}
-			b.ReportMetric(planTime.Seconds()/float64(b.N), "plan-s/op")
-			b.ReportMetric(dryRunTime.Seconds()/float64(b.N), "kubectl-s/op")
-			b.ReportMetric(planTime.Seconds()/dryRunTime.Seconds(), "time-ratio")
-			b.ReportMetric(float64(plan.total)/float64(dryRun.total), "request-ratio")
+			b.ReportMetric(planTime.Seconds()/float64(b.N), "plan-s")
+			b.ReportMetric(dryRunTime.Seconds()/float64(b.N), "kubectl-s")
+			b.ReportMetric(planTime.Seconds()/dryRunTime.Seconds(), "time/kubectl")
+			b.ReportMetric(float64(plan.total)/float64(dryRun.total), "requests/kubectl")
 		})
 	}
 }

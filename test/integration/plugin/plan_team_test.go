@@ -13,6 +13,9 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -114,6 +117,42 @@ func TestTeamPlansWithTheEditRoles(t *testing.T) {
 
 	f.expect("plan -f "+f.file(manifest("NatsCluster", "own", "version: 2.15.4, replicas: 3")), cli.ExitUnknown,
 		"Create own", "needs permission to list deployments in all namespaces")
+}
+
+func TestPlanNamesThePermissionThatKeepsItFromTheServers(t *testing.T) {
+	f := newFixture(t)
+	f.Namespace = f.Env.PrivilegedNamespace(t)
+	const address = "127.0.0.1" // the plugin finds the Pod, and is refused before it connects
+	pod := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "nats"},
+		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "nats", Image: "nats"}}},
+	}
+	f.Add(pod)
+	pod.Status = corev1.PodStatus{Phase: corev1.PodRunning, PodIP: address}
+	f.Must(f.Client.Status().Update(f.Context(), pod))
+	f.Must(f.apply(manifest("NatsConnection", "pod", `servers: ["nats://`+address+`:1"]`) +
+		manifest("NatsConnection", "service", `servers: ["nats://demo.servers.svc:4222"]`) +
+		manifest("NatsConnection", "login", `servers: ["nats://`+address+`:1"], token: {secretKeyRef: {name: a}}`)))
+
+	f.become(&rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace}, Rules: []rbacv1.PolicyRule{
+		{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"list"}},
+		{
+			APIGroups: []string{"nats.mikluko.io", "jetstream.nats.mikluko.io"},
+			Resources: []string{"*"},
+			Verbs:     []string{"get", "list", "create", "patch"},
+		},
+	}})
+	for connection, permission := range map[string]string{
+		"pod":                        "pods/portforward in namespace " + f.Namespace,
+		"service":                    "get services in namespace servers",
+		"login":                      "get secrets in namespace " + f.Namespace,
+		"shared, namespace: servers": "list natsreferencegrants in namespace servers",
+	} {
+		text := numbered(3, "NatsStream", "s", "connectionRef: {name: "+connection+"}")
+		r := f.expect("plan -f "+f.file(text), cli.ExitUnknown, "Create s0", "Create s2", permission)
+		f.Expect(strings.Count(r.stdout, "Unknown")).To(gomega.Equal(1))
+		f.Expect(r.String()).NotTo(gomega.ContainSubstring("not ready"))
+	}
 }
 
 func TestDocumentedCIJobRunsWithItsRole(t *testing.T) {
