@@ -188,7 +188,8 @@ func (a *app) warn(message string) { a.note("Warning: " + message) }
 
 // HandleWarningHeader implements rest.WarningHandler. It prints each warning once.
 func (a *app) HandleWarningHeader(_ int, _, message string) {
-	if _, isRepeated := a.warned.LoadOrStore(message, true); !isRepeated {
+	_, isRepeated := a.warned.LoadOrStore(message, true)
+	if !isRepeated {
 		a.warn(message)
 	}
 }

@@ -93,7 +93,8 @@ func (a *app) reportPlan(result *plan.Result) error {
 	case result.Has(preview.Unknown) && err == nil:
 		a.answerUnknown()
 	}
-	return cmp.Or(a.print(result), err)
+	printErr := a.print(result)
+	return cmp.Or(printErr, err)
 }
 
 // readManifests returns the objects that the flags select. It fails if any document is bad.

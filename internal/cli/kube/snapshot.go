@@ -105,7 +105,8 @@ func (s *snapshot) getResource(
 ) (*unstructured.Unstructured, error) {
 	item, err := s.once(query{kind: kind, namespace: key.Namespace, name: key.Name}, func() (runtime.Object, error) {
 		gets, _ := s.gets.LoadOrStore(query{kind: kind, namespace: key.Namespace}, &atomic.Int64{})
-		if gets.(*atomic.Int64).Add(1) > getsBeforeList {
+		count := gets.(*atomic.Int64).Add(1)
+		if count > getsBeforeList {
 			_, _ = s.inventory(ctx, kind, key.Namespace) // a user who may not list can still be allowed to get
 		}
 

@@ -115,7 +115,9 @@ func (e *estate) measure(command string) cost {
 
 func (e *estate) compare(file string) (plan, dryRun cost) {
 	input := " -f " + file + ".yaml"
-	return e.measure("kubectl holdfast plan" + input), e.measure("kubectl apply --dry-run=server" + input)
+	plan = e.measure("kubectl holdfast plan" + input)
+	dryRun = e.measure("kubectl apply --dry-run=server" + input)
+	return plan, dryRun
 }
 
 func (e *estate) expectFewRequests() {
