@@ -109,7 +109,8 @@ func TestTeamPlansWithTheEditRoles(t *testing.T) {
 	f.Expect(added.String()).NotTo(gomega.MatchRegexp("not ready|Warning"))
 
 	refunds := manifest("NatsStream", "refunds", "connectionRef: {name: demo}, subjects: [orders.refund]")
-	f.expect("plan -f "+f.file(refunds), cli.ExitNo, "Blocked Subject orders.refund overlaps orders.> of NatsStream orders")
+	f.expect("plan -f "+f.file(refunds), cli.ExitNo,
+		"Blocked Subject orders.refund overlaps orders.> of NatsStream orders")
 	f.expect("plan -f "+f.file(withSpec(orders, "maxMsgs: 10")), cli.ExitLoss, "90 messages of stream orders")
 	f.expect("plan -f "+f.file(withSpec(orders, "maxAge: 1h")), cli.ExitUnknown, "maxAge can discard stored messages")
 	f.Expect(f.expect("plan -f "+f.file(withSpec(orders, "maxMsgs: 1000")), cli.ExitUnknown, "Update").stdout).
