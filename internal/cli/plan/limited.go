@@ -79,7 +79,7 @@ func (p Planner) predictFromResources(ctx context.Context, object *Object, accep
 		object.Steps = append(steps, object.Steps...)
 	}
 	object.Steps.Note(preview.Unknown, fmt.Sprintf("The servers can still refuse the change, or discard data. "+
-		"Checking that needs permission to %s. For all permissions: kubectl holdfast plan --help", msgfmt.Names(denied)))
+		"Checking that needs permission to %s. The --help text lists all permissions.", msgfmt.Names(denied)))
 }
 
 func waitsOf(object client.Object) common.Waits {
