@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -46,7 +47,10 @@ func (p Planner) checkGrants(ctx context.Context, object *Object, accepted clien
 	}
 
 	for _, refusal := range lists.Unique(refusals) {
-		object.Steps = slices.DeleteFunc(object.Steps, func(step preview.Step) bool { return step.Action == preview.Create })
+		object.Steps = slices.DeleteFunc(object.Steps, func(step preview.Step) bool {
+			isRepeated := step.Action == preview.Blocked && strings.Contains(step.Reason, strings.TrimSuffix(refusal, "."))
+			return step.Action == preview.Create || isRepeated
+		})
 		object.Steps.Note(preview.Blocked, refusal)
 	}
 }

@@ -111,20 +111,19 @@ type Planner struct {
 	commit commit
 	// nats has the connections that all previews of a plan share.
 	nats *connect.Pool
-	// listed caches the result of buckets.
-	listed map[string][]garagev1beta1.GarageBucket
+	// forecasts has the planned state of the servers behind the resources.
+	forecasts *forecasts
 }
 
 // Plan returns the predictions for documents that are applied together. They can refer to each other, in any order. A
 // document that cannot be planned does not affect the others.
 func (p Planner) Plan(ctx context.Context, documents []input.Document) []Object {
 	p.Session = p.Session.Snapshot()
-	p.listed = map[string][]garagev1beta1.GarageBucket{}
 	p.namespaces = sets.New[string]()
 	p.commit = newCommit(p.Session.Client)
 	p.Warn = oncePerMessage(p.Warn)
 	p.connect()
-	defer p.nats.Close()
+	defer p.disconnect()
 
 	objects := make([]Object, len(documents))
 	var dryRuns [][]int
@@ -157,6 +156,7 @@ func (p Planner) Plan(ctx context.Context, documents []input.Document) []Object 
 		own := accepted[i].DeepCopyObject().(client.Object) // other lanes read the commit's copy
 		objects[i].fail(p.predict(ctx, &objects[i], own))
 	})
+	p.reconsider(ctx, objects, accepted)
 	for i, manifest := range p.input {
 		if objects[i].isForeign && manifest.GroupVersionKind() == networkingv1.SchemeGroupVersion.WithKind("NetworkPolicy") {
 			p.previewPolicy(ctx, &objects[i])
@@ -228,10 +228,16 @@ func oncePerMessage(warn func(string)) func(string) {
 	}
 }
 
-// connect makes all later previews share their reads and connections. The caller must close p.nats.
+// connect makes all later previews share their reads and connections. The caller must call disconnect.
 func (p *Planner) connect() {
 	p.Session = p.Session.Snapshot()
 	p.nats = p.Session.NATSConnections(overlay{Client: p.Session, commit: p.commit})
+	p.forecasts = newForecasts()
+}
+
+func (p Planner) disconnect() {
+	p.nats.Close()
+	p.forecasts.scratch.Close()
 }
 
 // predict sets the steps of an object that the API server has accepted.
@@ -255,8 +261,9 @@ func (p Planner) predict(ctx context.Context, object *Object, accepted client.Ob
 	}
 
 	object.Ignored = p.ignoredSettings(ctx, object, accepted)
-	if len(object.Steps) == 0 {
-		object.Steps = defaultSteps(*object)
+	isCaution := func(step preview.Step) bool { return step.Action == preview.Caution }
+	if len(object.Steps) == 0 || (!isCluster && lists.All(object.Steps, isCaution)) {
+		object.Steps = append(defaultSteps(*object), object.Steps...)
 	}
 	object.Steps = append(object.Steps, p.previewAddresses(ctx, object, accepted)...)
 	object.Steps.Note(preview.Info, p.describeIsolation(ctx, accepted))

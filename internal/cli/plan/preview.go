@@ -3,7 +3,6 @@ package plan
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -24,22 +23,15 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/cli/backups"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
-	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
-	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/operator/conversion"
-	"github.com/holdfast-dev/holdfast/internal/garage/resources/bucket"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/key"
-	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/account"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/discard"
-	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 )
 
 // toTyped converts a manifest to its Go type, and a v1beta1 GarageCluster to the stored version.
@@ -65,7 +57,7 @@ func toTyped(object *unstructured.Unstructured) (client.Object, error) {
 func (p Planner) Preview(ctx context.Context, object client.Object) (steps preview.Steps, err error) {
 	if p.nats == nil {
 		p.connect()
-		defer p.nats.Close()
+		defer p.disconnect()
 	}
 
 	c := &kube.DryRun{Client: overlay{Client: p.Session, commit: p.commit, self: object}}
@@ -97,16 +89,11 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		steps, err = previewSchedule(ctx, c, object)
 	case *garagev1beta1.GarageKey:
 		steps = p.previewKey(ctx, object)
-	case *natsauth.NatsAccount:
-		steps, err = discard.Preview(ctx, c, object)
-		steps = append(steps, account.PreviewCallout(object)...)
-	case *natsauth.NatsOperator, *natsauth.NatsSystemAccount, *natsauth.NatsUser:
-		steps, err = discard.Preview(ctx, c, object)
+	case *natsauth.NatsOperator, *natsauth.NatsSystemAccount, *natsauth.NatsAccount, *natsauth.NatsUser:
+		steps, err = p.authChecker(ctx, object).Preview(ctx, object)
 	case *natsjetstream.NatsStream, *natsjetstream.NatsConsumer, *natsjetstream.NatsKeyValue,
 		*natsjetstream.NatsObjectStore:
-		id := p.Session.OwnerID(ctx, kube.JetStreamController, object.GetNamespace())
-		// This controller expects some denials in an installation with watchNamespaces, and reports the others itself.
-		steps = jetstreamcontroller.Preview(ctx, c.Client, p.nats, id, p.site(ctx), p.commit, object)
+		steps = p.previewJetStream(ctx, object)
 	}
 
 	if skipped := c.Skipped(); skipped != nil {
@@ -137,16 +124,6 @@ func (p Planner) site(ctx context.Context) owner.Site {
 	return owner.Site{Cluster: cluster, RunsServers: admitsAll}
 }
 
-// garageSite is like site, for a GarageCluster. If that cannot be resolved, the result also accepts every marker.
-func (p Planner) garageSite(ctx context.Context, cluster client.ObjectKey) owner.Site {
-	site := p.site(ctx)
-	target, err := garageconnect.Resolve(ctx, p.Session, cluster)
-	if err != nil || site.RunsServers {
-		return owner.Site{RunsServers: true}
-	}
-	return target.Site(site.Cluster)
-}
-
 // withDistinctTargets names a member once per step, even if several requests select it.
 func withDistinctTargets(steps preview.Steps) preview.Steps {
 	for i, step := range steps {
@@ -158,42 +135,6 @@ func withDistinctTargets(steps preview.Steps) preview.Steps {
 		})
 	}
 	return steps
-}
-
-// creates reports whether the input has this GarageCluster, and it does not exist yet.
-func (p Planner) creates(ctx context.Context, cluster client.ObjectKey) bool {
-	return p.commit.creates(ctx, cluster, &v1beta2.GarageCluster{})
-}
-
-func (p Planner) previewBucket(ctx context.Context, object *garagev1beta1.GarageBucket) (preview.Steps, error) {
-	cluster := managed.Locate(object, object.Spec.ClusterRef)
-	isNew := object.Status.BucketID == "" && object.Spec.BucketID == ""
-	if isNew && p.creates(ctx, cluster) {
-		return nil, nil
-	}
-
-	identity := p.Session.OwnerID(ctx, garagecontroller.Owner, object.Namespace).Of(garagev1beta1.KindGarageBucket, object)
-	connect := func() (bucket.Reader, error) {
-		return p.Session.GarageAdmin(ctx, cluster)
-	}
-
-	site := p.garageSite(ctx, cluster)
-	steps := bucket.Preview(ctx, object, identity, connect, p.managerOf(ctx, object), site)
-	if isNew && len(steps) == 0 {
-		steps = bucket.PreviewLocalAliases(ctx, p.Session, object, connect)
-	}
-	if object.DeletionTimestamp != nil {
-		steps = append(bucket.PreviewDeletion(object, !p.ServerSide), steps...)
-	}
-	if !steps.Has(preview.Adopt) {
-		return steps, nil
-	}
-
-	grant, err := bucket.SharingGrant(ctx, p.Session, client.ObjectKeyFromObject(object))
-	if grant != "" {
-		steps.Note(preview.Update, "GarageReferenceGrant "+grant+" then shares the bucket with other namespaces.")
-	}
-	return steps, err
 }
 
 // previewSchedule reports the runs that tighter retention rules or an adoption give up.
@@ -209,28 +150,6 @@ func previewSchedule(
 	released := backups.Released(live.Status.Held, jobs.Retention(object))
 	steps.Discard("the next backup prunes the released copies", released)
 	return steps, nil
-}
-
-func (p Planner) previewKey(ctx context.Context, object *garagev1beta1.GarageKey) preview.Steps {
-	identity := p.Session.OwnerID(ctx, garagecontroller.Owner, object.Namespace).Of(garagev1beta1.KindGarageKey, object)
-	cluster := managed.Locate(object, object.Spec.ClusterRef)
-	if object.Status.AccessKeyID == "" {
-		if p.creates(ctx, cluster) {
-			return nil
-		}
-		if _, err := garageconnect.Resolve(ctx, p.Session, cluster); errors.Is(err, garageconnect.ErrClusterGone) {
-			return preview.Only(preview.Unknown, err.Error())
-		}
-	}
-
-	listKeys := func() ([]adminapi.Key, error) {
-		api, err := p.Session.GarageAdmin(ctx, cluster)
-		if err != nil {
-			return nil, err
-		}
-		return api.ListKeys(ctx)
-	}
-	return key.Preview(object, identity, listKeys, p.garageSite(ctx, cluster))
 }
 
 // operator returns the installed controller, whose flags affect what it renders.

@@ -205,7 +205,7 @@ func TestPlansAndExportsManagedBuckets(t *testing.T) {
 	f.Must(f.Client.Delete(t.Context(), env.Get(f, "other", &garagev1beta1.GarageBucket{})))
 	f.await("plan -f "+f.file(retained+manifest("GarageBucket", "other", cluster+"globalAlias: renamed")), 0,
 		"an earlier GarageKey with this name", "an earlier GarageBucket with this name")
-	f.expect("plan -f "+f.file(manifest("GarageKey", "app", cluster+"rotation: {revision: a}")),
+	f.expect("plan -f "+f.file(manifest("GarageKey", "app", cluster+"rotation: {revision: a, overlap: 0s}")),
 		cli.ExitLoss, "key "+app.AccessKey)
 }
 

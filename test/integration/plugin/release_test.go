@@ -110,8 +110,8 @@ func TestAdoptionWarnsAndReleaseHandsBack(t *testing.T) {
 	f.writeData(app.js)
 
 	exported := f.expect("export natsconnection/demo", 0, "error 10058", "10148", "holdfast release").stdout
-	f.expect("plan -f "+f.file(exported), 0, "this stream itself will get error 10058",
-		"this bucket itself will get error 10058", "this consumer itself will get error 10148")
+	f.expect("plan -f "+f.file(exported), 0, "stream or bucket itself will get error 10058",
+		"consumer itself will get error 10148")
 	f.Must(f.apply(exported))
 	f.awaitAdoptedResources(natsjetstream.ReasonSynced)
 	f.Expect(f.expect("plan -f "+f.file(exported), 0).stdout).NotTo(gomega.ContainSubstring("Caution"))

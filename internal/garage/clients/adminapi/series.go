@@ -21,9 +21,14 @@ func (n NodeInfo) Series() (string, bool) {
 }
 
 // HidesFailedWrites reports whether the node runs Garage before 2.3. Those versions acknowledge a block that they could
-// not write completely, as on a full disk, and keep the truncated file. A build without a version number is judged by
-// its hostname, which GetNodeInfo reports since the same release.
-func (n NodeInfo) HidesFailedWrites() bool {
+// not write completely, as on a full disk, and keep the truncated file.
+func (n NodeInfo) HidesFailedWrites() bool { return n.isBefore23() }
+
+// StoresBucketRules reports whether UpdateBucket accepts lifecycle and CORS rules. Before 2.3, Garage ignores them.
+func (n NodeInfo) StoresBucketRules() bool { return !n.isBefore23() }
+
+// isBefore23 judges a build without a version number by its hostname, which GetNodeInfo reports since Garage 2.3.
+func (n NodeInfo) isBefore23() bool {
 	if version, known := n.Version.Get(); known {
 		return version.Compare(Version{Major: 2, Minor: 3}) < 0
 	}

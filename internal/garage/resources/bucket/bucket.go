@@ -169,16 +169,22 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 	}
 
 	s.fillStatus()
-	wantsWebsite := s.observed.Website.Enabled && bucket.Spec.Website != nil
-	if err == nil && wantsWebsite && !s.Target.ServesWebsites() {
-		err = resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The bucket is usable, but its website is not served.").
-			With(wait.Do("Set spec.webApi.enabled of the GarageCluster to true, or remove spec.website"))
+	if err == nil && s.observed.Website.Enabled && bucket.Spec.Website != nil {
+		err = s.checkWebsiteServed()
 	}
 
 	permissionsErr := s.reportPermissions(ctx)
 	quotaErr := s.checkQuotas()
 	lossErr := s.resolveStoppedDeletion(ctx)
 	return cmp.Or(permissionsErr, lossErr, err, quotaErr)
+}
+
+func (s *syncer) checkWebsiteServed() error {
+	if s.Target.ServesWebsites() {
+		return nil
+	}
+	return resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The bucket is usable, but its website is not served.").
+		With(wait.Do("Set spec.webApi.enabled of the GarageCluster to true, or remove spec.website"))
 }
 
 // record keeps the result of a successful Admin API call. If it has no markers, the known ones stay.

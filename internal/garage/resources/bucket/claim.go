@@ -260,12 +260,7 @@ func (s *syncer) adopt(ctx context.Context, id string) error {
 		return s.hold(ctx)
 	}
 
-	denied := s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
-	conflict := s.checkUnmanaged(ctx)
-	if err := cmp.Or(denied, conflict); err != nil {
-		return err
-	}
-	if err := checkAdoption(s.bucket, s.observed); err != nil {
+	if err := s.checkAdoptable(ctx); err != nil {
 		return err
 	}
 
@@ -277,6 +272,13 @@ func (s *syncer) adopt(ctx context.Context, id string) error {
 	return nil
 }
 
+// checkAdoptable returns a Problem unless the GarageBucket may adopt the observed bucket.
+func (s *syncer) checkAdoptable(ctx context.Context) error {
+	denied := s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, s.observed.ID)
+	conflict := s.checkUnmanaged(ctx)
+	return cmp.Or(denied, conflict, checkAdoption(s.bucket, s.observed))
+}
+
 func (s *syncer) adoptReplacement(ctx context.Context, id string) error {
 	found, err := s.findReplacement(ctx)
 	if found {
@@ -285,6 +287,10 @@ func (s *syncer) adoptReplacement(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
+	return noSuchID(id)
+}
+
+func noSuchID(id string) error {
 	return resource.Stalled(v1beta1.ReasonBucketMissing, "Garage has no bucket with ID %s.", id).
 		With(wait.Do("Correct spec.bucketId, or restore the bucket from a backup"))
 }

@@ -4,157 +4,222 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"net"
 	"slices"
+	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/emptying"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/kit/loss"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-const updateCause = "the spec declares other settings"
-
-// updateLoss returns what applying the given settings of the spec discards: the objects that new lifecycle rules
-// expire, and the settings that the GarageBucket did not manage so far.
-func updateLoss(bucket *v1beta1.GarageBucket, observed adminapi.Bucket, settings []string) (lost loss.Loss) {
-	if slices.Contains(settings, marker.SettingLifecycle) {
-		lost = policy.ExpiryLoss(aliasOf(bucket), observed, lifecycle(bucket.Spec.Lifecycle))
-	}
-	unmanaged := slices.DeleteFunc(slices.Clone(settings), func(setting string) bool {
-		return slices.Contains(bucket.Status.ManagedSettings, setting)
-	})
-	return append(lost, policy.OverwrittenSettings(observed, pendingUpdate(bucket.Spec, unmanaged, observed))...)
+// A previewer runs the checks of a syncer against a forecast.
+type previewer struct {
+	syncer
+	garage *managed.Forecast
 }
 
-// withoutCounts describes a loss for a condition. Counts would rewrite the status of a busy bucket.
-func withoutCounts(lost loss.Loss) loss.Loss {
-	for i, item := range lost {
-		if item.Unit != "" {
-			lost[i] = loss.Whole("the "+item.Unit+"s that spec.lifecycle expires in bucket", item.Name)
-		}
-	}
-	return lost
-}
-
-// endsAccess reports whether a declared setting turns the website off. That never waits, whatever it discards.
-func endsAccess(spec v1beta1.GarageBucketSpec, setting string) bool {
-	return setting == marker.SettingWebsite && !spec.Website.Enabled
-}
-
-// checkAdoption blocks an adoption that would discard anything. Adopting a bucket is no consent to that.
-func checkAdoption(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) error {
-	settings := slices.DeleteFunc(declaredSettings(bucket.Spec), func(setting string) bool {
-		return endsAccess(bucket.Spec, setting)
-	})
-
-	lost := withoutCounts(updateLoss(bucket, observed, settings))
-	if len(lost) == 0 {
-		return nil
-	}
-	return resource.Stalled(v1beta1.ReasonAdoptionBlocked, "Adopting the bucket would discard %s.", lost).
-		With(wait.EditSpec("Make the spec match the bucket, or remove those fields. You can change them once the " +
-			"GarageBucket is Ready"))
-}
-
-// unblockSettings removes from status.blockedSettings the settings that were edited since the bucket was reclaimed, or
-// that discard nothing. It returns the declared settings that may be applied, and a Problem for the others.
-func unblockSettings(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) (allowed []string, blocked error) {
-	var lost loss.Loss
-	var fields, remaining []string
-	for _, setting := range declaredSettings(bucket.Spec) {
-		entry := fingerprint(bucket.Spec, setting)
-		discards := updateLoss(bucket, observed, []string{setting})
-		if len(discards) > 0 && slices.Contains(bucket.Status.BlockedSettings, entry) && !endsAccess(bucket.Spec, setting) {
-			lost = append(lost, discards...)
-			fields = append(fields, "spec."+setting)
-			remaining = append(remaining, entry)
-		} else {
-			allowed = append(allowed, setting)
-		}
-	}
-
-	bucket.Status.BlockedSettings = remaining
-	if len(remaining) == 0 {
-		return allowed, nil
-	}
-
-	return allowed, resource.Stalled(v1beta1.ReasonAdoptionBlocked,
-		"The bucket was reclaimed without applying %s, which would discard %s.", msgfmt.Names(fields),
-		withoutCounts(lost)).
-		With(wait.EditSpec("Make the spec match the bucket. Any later edit of a listed field is applied"))
-}
-
-// A Reader reads buckets from Garage.
-type Reader interface {
-	ListBuckets(ctx context.Context) ([]adminapi.Bucket, error)
-	GetBucket(ctx context.Context, id string) (adminapi.Bucket, error)
-	GetBucketByAlias(ctx context.Context, alias string) (adminapi.Bucket, error)
-}
-
-// A ManagerOf returns the other GarageBucket that manages the bucket with this ID, or nil.
-type ManagerOf func(id string) *v1beta1.GarageBucket
-
-// Preview returns what the operator would do with a changed GarageBucket, beyond an ordinary update.
+// Preview returns what the operator would do with a GarageBucket, beyond an ordinary creation or update. session must
+// come from garage.
 func Preview(
-	ctx context.Context, bucket *v1beta1.GarageBucket, identity owner.Identity, connect func() (Reader, error),
-	managerOf ManagerOf, site owner.Site,
+	ctx context.Context, session *managed.Session, garage *managed.Forecast, site owner.Site, bucket *v1beta1.GarageBucket,
 ) (steps preview.Steps) {
-	bucket = bucket.DeepCopy()
-	if !needsPreview(bucket) {
-		return nil
+	p := &previewer{syncer: syncer{Session: session, bucket: bucket.DeepCopy()}, garage: garage}
+	var err error
+	p.limits, err = p.Limits(ctx, p.Client)
+	if err == nil && DependsOnGarage(bucket) {
+		steps, err = p.previewInGarage(ctx, site)
 	}
 
-	var observed adminapi.Bucket
-	garage, err := connect()
-	if err == nil {
-		observed, err = readForPreview(ctx, bucket, identity, garage)
+	steps.Refuse(err)
+	steps.Refuse(p.checkQuotas())
+	if websiteOf(bucket.Spec.Website).Enabled {
+		steps.Refuse(p.checkWebsiteServed())
 	}
-	if err != nil {
-		return previewUnknown(bucket, err)
-	}
-
-	if marked := marker.OfBucket(observed); !site.Admits(marked.Cluster) {
-		return preview.Only(preview.Blocked, wait.Describe(site.Refusal("bucket "+observed.ID, marked.Cluster)))
-	}
-	if observed.ID != "" {
-		steps = previewChange(bucket, identity, observed, managerOf)
-	}
-	if steps.Has(preview.Blocked) || slices.Contains(observed.GlobalAliases, aliasOf(bucket)) {
-		return steps
-	}
-	return append(steps, previewName(ctx, bucket, identity, garage, managerOf)...)
+	return append(steps, p.previewKeys(ctx)...)
 }
 
-// PreviewLocalAliases returns a step if a key of the namespace has another bucket with the name of a new one.
-func PreviewLocalAliases(
-	ctx context.Context, reader client.Reader, bucket *v1beta1.GarageBucket, connect func() (Reader, error),
-) preview.Steps {
+// DependsOnGarage reports whether the effect of applying a GarageBucket depends on what Garage has.
+func DependsOnGarage(bucket *v1beta1.GarageBucket) bool {
+	isEdited := bucket.Generation != ptr.Deref(bucket.Status.ObservedGeneration, 0)
+	isRenamed := !slices.Contains(bucket.Status.ManagedGlobalAliases, aliasOf(bucket))
+	isUnnamed := bucket.Status.GlobalAlias != "" && bucket.Status.GlobalAlias != aliasOf(bucket)
+	hasSettings := len(declaredSettings(bucket.Spec)) > 0
+	return !hasBucket(bucket) || isUnnamed || (isEdited && (isRenamed || hasSettings))
+}
+
+// previewInGarage returns the steps up to the first check that fails, and its error.
+func (p *previewer) previewInGarage(ctx context.Context, site owner.Site) (steps preview.Steps, err error) {
+	if err := p.readForecast(ctx); err != nil {
+		return nil, err
+	}
+
+	marked := marker.OfBucket(p.observed)
+	if !site.Admits(marked.Cluster) {
+		return nil, resource.Blocked(site.Refusal("bucket "+p.observed.ID, marked.Cluster))
+	}
+	p.ClusterID = marked.Cluster // site has decided, and knows whether the user may read this cluster's ID
+
+	if p.observed.ID != "" && !hasBucket(p.bucket) {
+		steps, err = p.previewAdoption(ctx)
+		if err != nil {
+			return nil, err
+		}
+	}
+	steps = append(steps, p.previewSettings()...)
+
+	if !slices.Contains(p.observed.GlobalAliases, p.alias()) {
+		err = p.previewName(ctx)
+	}
+	if p.observed.ID != "" {
+		return steps, err
+	}
+	if err == nil {
+		err = p.previewCreation(ctx)
+	}
+	return steps, err
+}
+
+// readForecast sets p.observed to the bucket that the GarageBucket would manage, unless it would create one.
+func (p *previewer) readForecast(ctx context.Context) (err error) {
+	id := cmp.Or(p.bucket.Status.BucketID, p.bucket.Spec.BucketID)
+	var all []adminapi.Bucket
+	if !hasBucket(p.bucket) {
+		all, err = p.garage.Buckets()
+		if adminapi.IgnoreTooLarge(err) != nil {
+			return unreadable(err)
+		}
+		id = cmp.Or(id, marker.FindBucket(all, p.Identity(), p.alias()))
+	}
+	if id == "" {
+		return nil
+	}
+
+	p.observed, err = p.garage.Bucket(ctx, id)
+	replacement, hasReplacement := lists.Lookup(all, func(other adminapi.Bucket) bool {
+		return p.hasIdentity(other) && slices.Contains(other.GlobalAliases, p.alias())
+	})
+	if hasReplacement && errors.Is(err, adminapi.ErrNoSuchBucket) { // see findReplacement
+		p.observed, err = p.garage.Bucket(ctx, replacement.ID)
+	}
+	if errors.Is(err, adminapi.ErrNoSuchBucket) && !hasBucket(p.bucket) {
+		return noSuchID(id)
+	}
+	if len(p.observed.Markers) == 0 {
+		p.observed.Markers, _ = marker.Listed(all, p.observed.ID)
+	}
+	return unreadable(err)
+}
+
+func unreadable(err error) error {
+	if err == nil {
+		return nil
+	}
+	return errors.New("the bucket cannot be compared with the spec: " + err.Error()) // never a Problem
+}
+
+// previewAdoption returns the step for a bucket that exists, and that the GarageBucket does not manage yet.
+func (p *previewer) previewAdoption(ctx context.Context) (steps preview.Steps, err error) {
+	if p.hasIdentity(p.observed) {
+		restoreJournal(p.bucket, p.observed)
+		steps.Add(preview.Adopt, "an earlier GarageBucket with this name left its bucket", p.bucket.Name)
+		return steps, nil
+	}
+
+	steps.Add(preview.Adopt, "spec.bucketId names an existing bucket", p.bucket.Name)
+	return steps, p.checkAdoptable(ctx)
+}
+
+// previewSettings returns what the declared settings discard, and which of them cannot be applied.
+func (p *previewer) previewSettings() (steps preview.Steps) {
+	allowed, blocked := unblockSettings(p.bucket, p.observed)
+	steps.Refuse(blocked)
+	if ignored := checkIgnored(pendingUpdate(p.bucket.Spec, allowed, p.observed)); ignored != nil {
+		if isStored, err := p.garage.StoresRules(); err != nil {
+			steps.Refuse(unreadable(err))
+		} else if !isStored {
+			steps.Refuse(ignored)
+			allowed = slices.DeleteFunc(allowed, func(setting string) bool { return setting == marker.SettingLifecycle })
+		}
+	}
+
+	if p.observed.ID != "" {
+		steps.Discard(updateCause, updateLoss(p.bucket, p.observed, allowed))
+	}
+	return steps
+}
+
+// The length of a bucket's name.
+const (
+	minAliasLength = 3
+	maxAliasLength = 63
+)
+
+// isValidAlias applies those of Garage's rules that the name of a Kubernetes object can break.
+func isValidAlias(alias string) bool {
+	return len(alias) >= minAliasLength && len(alias) <= maxAliasLength && net.ParseIP(alias) == nil &&
+		!strings.HasSuffix(alias, "-s3alias")
+}
+
+// previewName returns a Problem if the bucket cannot get the name that the GarageBucket declares.
+func (p *previewer) previewName(ctx context.Context) error {
+	alias := p.alias()
+	if !isValidAlias(alias) {
+		return p.invalidAlias()
+	}
+
+	named, err := p.garage.Named(ctx, alias)
+	switch {
+	case errors.Is(err, adminapi.ErrNoSuchBucket):
+		return nil
+	case err != nil:
+		return unreadable(err)
+	case !hasBucket(p.bucket) && p.hasIdentity(named):
+		return nil // a reclaim, although the list was too large to read
+	case p.findRenaming(ctx, alias) != nil:
+		return p.checkReserved(ctx, alias)
+	}
+
+	managers, _ := p.ListBuckets(ctx, managed.WithBucketID(named.ID))
+	return nameTaken(alias, named.ID, len(managers) == 0 && p.observed.ID == "")
+}
+
+// previewCreation returns a Problem if the namespace may not have the new bucket, and otherwise counts it.
+func (p *previewer) previewCreation(ctx context.Context) error {
 	var keys v1beta1.GarageKeyList
-	if err := reader.List(ctx, &keys, client.InNamespace(bucket.Namespace)); err != nil || len(keys.Items) == 0 {
-		return nil
+	all, unread := p.garage.Buckets()
+	err := p.Client.List(ctx, &keys, client.InNamespace(p.bucket.Namespace), client.UnsafeDisableDeepCopy)
+	if err := cmp.Or(err, checkLocalAliases(p.bucket, p.alias(), all, keys.Items)); err != nil {
+		return err
 	}
 
-	garage, err := connect()
-	if err != nil { // Preview reports that
-		return nil
-	}
+	return p.garage.Create(p.Session, p.limits.Buckets, func() (int, error) {
+		return marker.CountBuckets(all, p.Identity()), unread
+	})
+}
 
-	all, _ := garage.ListBuckets(ctx)
-	if conflict := checkLocalAliases(bucket, aliasOf(bucket), all, keys.Items); conflict != nil {
-		return preview.Only(preview.Blocked, conflict.Error())
+// previewKeys names the GarageKeys that the bucket lists, and that do not exist.
+func (p *previewer) previewKeys(ctx context.Context) (steps preview.Steps) {
+	byName := func(a, b client.ObjectKey) int { return cmp.Compare(a.String(), b.String()) }
+	for _, name := range slices.SortedFunc(maps.Keys(managed.DeclaredAccess(p.bucket)), byName) {
+		if err := p.Client.Get(ctx, name, &v1beta1.GarageKey{}); apierrors.IsNotFound(err) {
+			steps.Note(preview.Caution, "GarageKey "+name.String()+" does not exist, so its permissions and local "+
+				"aliases have no effect yet.")
+		}
 	}
-	return nil
+	return steps
 }
 
 // PreviewDeletion returns the steps for a GarageBucket that is being deleted. A client-side apply always changes the
@@ -177,111 +242,6 @@ func Risks(bucket *v1beta1.GarageBucket) []string {
 	return []string{
 		"With deleteContents, deleting the GarageBucket or its namespace discards " + contentsOf(bucket).String(),
 	}
-}
-
-func needsPreview(bucket *v1beta1.GarageBucket) bool {
-	isEdited := bucket.Generation != ptr.Deref(bucket.Status.ObservedGeneration, 0)
-	isRenamed := !slices.Contains(bucket.Status.ManagedGlobalAliases, aliasOf(bucket))
-	isNew := !hasBucket(bucket)
-	hasSettings := len(declaredSettings(bucket.Spec)) > 0
-	return isNew || (isEdited && (isRenamed || hasSettings))
-}
-
-// previewUnknown returns the preview for a bucket that cannot be read. It assumes that the bucket has objects.
-func previewUnknown(bucket *v1beta1.GarageBucket, err error) preview.Steps {
-	steps := preview.Only(preview.Unknown, "The bucket cannot be compared with the spec: "+err.Error())
-	assumed := adminapi.Bucket{Objects: 1}
-	expires := len(policy.ExpiryLoss(aliasOf(bucket), assumed, lifecycle(bucket.Spec.Lifecycle))) > 0
-	if hasBucket(bucket) && expires {
-		steps.Discard("spec.lifecycle expires objects", loss.Loss{loss.Unknown("bucket", aliasOf(bucket), "object")})
-	}
-	return steps
-}
-
-// previewName reports whether another bucket has the name that the GarageBucket needs.
-func previewName(
-	ctx context.Context, bucket *v1beta1.GarageBucket, identity owner.Identity, garage Reader, managerOf ManagerOf,
-) preview.Steps {
-	alias := aliasOf(bucket)
-	named, err := garage.GetBucketByAlias(ctx, alias)
-	switch {
-	case errors.Is(err, adminapi.ErrNoSuchBucket):
-		return nil
-	case err != nil:
-		return preview.Only(preview.Unknown, "The name "+alias+" may be taken: "+err.Error())
-	case !hasBucket(bucket) && marker.OfBucket(named).Identity == identity.Digest():
-		return nil // a reclaim, although the list was too large to read
-	}
-
-	other := managerOf(named.ID)
-	if other != nil && aliasOf(other) != alias && slices.Contains(other.Status.ManagedGlobalAliases, alias) {
-		return nil // it is being renamed
-	}
-	mayAdopt := other == nil && !hasBucket(bucket) && bucket.Spec.BucketID == ""
-	return preview.Only(preview.Blocked, nameTaken(alias, named.ID, mayAdopt).Error())
-}
-
-// readForPreview returns the bucket that the GarageBucket would manage, or the zero value if it would create one.
-func readForPreview(
-	ctx context.Context, bucket *v1beta1.GarageBucket, identity owner.Identity, garage Reader,
-) (adminapi.Bucket, error) {
-	id := cmp.Or(bucket.Status.BucketID, bucket.Spec.BucketID)
-	var all []adminapi.Bucket
-	if !hasBucket(bucket) {
-		var err error
-		all, err = garage.ListBuckets(ctx)
-		if adminapi.IgnoreTooLarge(err) != nil {
-			return adminapi.Bucket{}, err
-		}
-		id = cmp.Or(id, marker.FindBucket(all, identity, aliasOf(bucket)))
-	}
-
-	if id == "" {
-		return adminapi.Bucket{}, nil
-	}
-
-	observed, err := garage.GetBucket(ctx, id)
-	replacement, hasReplacement := lists.Lookup(all, func(other adminapi.Bucket) bool {
-		return marker.OfBucket(other).Identity == identity.Digest() && slices.Contains(other.GlobalAliases, aliasOf(bucket))
-	})
-	if hasReplacement && errors.Is(err, adminapi.ErrNoSuchBucket) { // see findReplacement
-		observed, err = garage.GetBucket(ctx, replacement.ID)
-	}
-	if len(observed.Markers) == 0 {
-		observed.Markers, _ = marker.Listed(all, observed.ID)
-	}
-	return observed, err
-}
-
-// previewChange returns the steps for an existing bucket: its adoption, if any, and what the settings discard.
-func previewChange(
-	bucket *v1beta1.GarageBucket, identity owner.Identity, observed adminapi.Bucket, managerOf ManagerOf,
-) (steps preview.Steps) {
-	marked := marker.OfBucket(observed)
-	confirmed := bucket.Annotations[owner.AnnotationReclaim]
-	adoptionErr := checkAdoption(bucket, observed)
-	switch {
-	case hasBucket(bucket): // already managed, so there is nothing to adopt
-	case marked.Identity == identity.Digest():
-		restoreJournal(bucket, observed)
-		steps.Add(preview.Adopt, "an earlier GarageBucket with this name left its bucket", bucket.Name)
-	case managerOf(observed.ID) != nil:
-		return preview.Only(preview.Blocked,
-			"Another GarageBucket already manages this bucket. Delete it with deletionPolicy Retain first.")
-	case !marked.IsZero() && !marked.IsFrom(identity.ID) && confirmed != marked.Holder:
-		return preview.Only(preview.Blocked, "An installation with another owner ID manages the bucket.")
-	case adoptionErr != nil:
-		return preview.Only(preview.Blocked, adoptionErr.Error())
-	default:
-		steps.Add(preview.Adopt, "spec.bucketId names an existing bucket", bucket.Name)
-	}
-
-	allowed, blocked := unblockSettings(bucket, observed)
-	steps.Discard(updateCause, updateLoss(bucket, observed, allowed))
-	if blocked != nil {
-		steps.Note(preview.Blocked, blocked.Error())
-	}
-	return steps
 }
 
 // SharingGrant returns the name of a grant that would give other namespaces access to the bucket once a GarageBucket

@@ -22,8 +22,9 @@ func TestPreviewOfAReclaimBlocksOnlyAWebsiteThatStaysOn(t *testing.T) {
 			Website: adminapi.Website{Enabled: true, IndexDocument: "home.html"},
 			Markers: []adminapi.Alias{{Local: marker.NewBucket(identity, "0000000a", "site", nil).String()}},
 		}
+		restoreJournal(bucket, observed)
 
-		steps := previewChange(bucket, identity, observed, nil)
+		steps := (&previewer{syncer: syncer{bucket: bucket, observed: observed}}).previewSettings()
 
 		if got := steps.Has(preview.Blocked); got != c.wantBlocked {
 			t.Errorf("%s: blocked = %t, want %t: %+v", name, got, c.wantBlocked, steps)

@@ -63,13 +63,17 @@ func (s *syncer) configure(ctx context.Context) error {
 		return err
 	}
 
-	ignored := s.pendingUpdate()
+	return checkIgnored(s.pendingUpdate())
+}
+
+// checkIgnored returns a Problem if an update that Garage ignores has rules.
+func checkIgnored(ignored adminapi.BucketUpdate) error {
 	switch {
 	case ignored.Lifecycle != nil:
-		return resource.Stalled(v1beta1.ReasonUnsupportedByServer, "Garage did not store the lifecycle rules.").
+		return resource.Stalled(v1beta1.ReasonUnsupportedByServer, "Garage does not store the lifecycle rules.").
 			With(wait.Do("Upgrade to Garage 2.3 or later, or remove spec.lifecycle"))
 	case ignored.CORS != nil:
-		return resource.Stalled(v1beta1.ReasonUnsupportedByServer, "Garage did not store the CORS rules.").
+		return resource.Stalled(v1beta1.ReasonUnsupportedByServer, "Garage does not store the CORS rules.").
 			With(wait.Do("Upgrade to Garage 2.3 or later, or remove spec.cors"))
 	}
 	return nil

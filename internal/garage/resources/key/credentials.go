@@ -207,13 +207,18 @@ func whyUnusable(id, secret string) string {
 	return ""
 }
 
-// claimKey creates a key with the user's credentials, or proves that the GarageKey may manage the existing one. It
-// leaves s.observed zero if the ID belongs to a deleted key.
-func (s *syncer) claimKey(ctx context.Context, id, secret string) error {
+// checkClaimable returns a Problem if the credentials are unusable, or another GarageKey manages their key.
+func (s *syncer) checkClaimable(ctx context.Context, id, secret string) error {
 	if cause := whyUnusable(id, secret); cause != "" {
 		return s.rejectCredentials(cause)
 	}
-	if err := s.checkUnmanaged(ctx, id); err != nil {
+	return s.checkUnmanaged(ctx, id)
+}
+
+// claimKey creates a key with the user's credentials, or proves that the GarageKey may manage the existing one. It
+// leaves s.observed zero if the ID belongs to a deleted key.
+func (s *syncer) claimKey(ctx context.Context, id, secret string) error {
+	if err := s.checkClaimable(ctx, id, secret); err != nil {
 		return err
 	}
 

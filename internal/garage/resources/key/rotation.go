@@ -3,16 +3,10 @@ package key
 import (
 	"cmp"
 	"context"
-	"slices"
 
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
-	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
-	"github.com/holdfast-dev/holdfast/internal/kit/owner"
-	"github.com/holdfast-dev/holdfast/internal/kit/preview"
-	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const rotationCause = "spec.rotation.revision changed"
@@ -20,37 +14,6 @@ const rotationCause = "spec.rotation.revision changed"
 // maxInheritedBuckets is the number of buckets left to copy above which the previous key loses createBucket. A client
 // with that key could otherwise create buckets faster than they are copied.
 const maxInheritedBuckets = 100
-
-// Preview returns what applying the GarageKey would reclaim or discard. list returns the keys in Garage. If it fails,
-// as it does before the cluster exists, a new GarageKey is predicted to create a key.
-func Preview(
-	key *v1beta1.GarageKey, identity owner.Identity, list func() ([]adminapi.Key, error), site owner.Site,
-) (steps preview.Steps) {
-	if !hasKeyID(key) {
-		all, err := list()
-		if err != nil && key.Spec.Rotation.Revision != "" {
-			steps.Note(preview.Unknown, "A key that is reclaimed is rotated if it has another revision: "+err.Error())
-		}
-
-		own := withIdentity(all, identity, key.Spec)
-		id := marker.Current(own, "")
-		if i := slices.IndexFunc(own, func(k adminapi.Key) bool { return k.ID == id }); i >= 0 {
-			if cluster := marker.OfKey(own[i]).Cluster; !site.Admits(cluster) {
-				return preview.Only(preview.Blocked, wait.Describe(site.Refusal("key "+id, cluster)))
-			}
-			key = key.DeepCopy()
-			key.Status.AccessKeyID = id
-			key.Status.RotationRevision = marker.OfKey(own[i]).Revision
-			steps.Add(preview.Adopt, "an earlier GarageKey with this name left key "+id, key.Name)
-		} else if key.Spec.ImportKey != nil {
-			steps.Note(preview.Caution, "If Garage already has this key, it is renamed. Its credentials keep working, but a "+
-				"script that looks it up by name must use its ID.")
-		}
-	}
-
-	steps.Discard(rotationCause, policy.RotationLoss(key))
-	return steps
-}
 
 // prepareRotation copies to the new key what the previous key has outside the spec, before the Secret changes.
 func (s *syncer) prepareRotation(ctx context.Context) error {

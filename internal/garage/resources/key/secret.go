@@ -144,15 +144,12 @@ func secretName(key *v1beta1.GarageKey) string { return cmp.Or(key.Spec.SecretTe
 // two may be exchanging names. The credentials stay in Garage.
 func (s *syncer) claimSecret(ctx context.Context) error {
 	err := s.ClaimSecret(ctx, s.secret)
-	controller := metav1.GetControllerOf(s.secret)
-	if len(apply.Foreign(err)) == 0 || controller == nil {
+	if len(apply.Foreign(err)) == 0 {
 		return err
 	}
 
-	var other v1beta1.GarageKey
-	readErr := s.Client.Get(ctx, client.ObjectKey{Namespace: s.key.Namespace, Name: controller.Name}, &other)
-	isRenaming := readErr == nil && other.UID == controller.UID && secretName(&other) != s.secret.Name
-	if !isRenaming {
+	other := s.findRenaming(ctx)
+	if other == nil {
 		return err
 	}
 	if err := s.deleteRenamedSecret(ctx); err != nil {
@@ -162,6 +159,21 @@ func (s *syncer) claimSecret(ctx context.Context) error {
 	return resource.Waiting(v1beta1.ReasonSecretNotReady,
 		"Waiting for GarageKey %s to give up Secret %s.", other.Name, s.secret.Name).
 		With(wait.Do("Check the Ready condition of that GarageKey")).After(secretPoll)
+}
+
+// findRenaming returns the GarageKey that controls the Secret but declares another, or nil.
+func (s *syncer) findRenaming(ctx context.Context) *v1beta1.GarageKey {
+	controller := metav1.GetControllerOf(s.secret)
+	if controller == nil {
+		return nil
+	}
+
+	other := &v1beta1.GarageKey{}
+	err := s.Client.Get(ctx, client.ObjectKey{Namespace: s.key.Namespace, Name: controller.Name}, other)
+	if err != nil || other.UID != controller.UID || secretName(other) == s.secret.Name {
+		return nil
+	}
+	return other
 }
 
 // checkEndpoint finds the region for the Secret, and reports whether an external endpoint answers. That does not affect

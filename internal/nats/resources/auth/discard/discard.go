@@ -18,7 +18,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/record"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
@@ -59,16 +58,6 @@ func Claims(paths []string) loss.Loss {
 
 // Preview predicts what the controller would discard for an edited object, which includes its live status.
 func Preview(ctx context.Context, reader client.Reader, object client.Object) (preview.Steps, error) {
-	steps, err := previewEdit(ctx, reader, object)
-	if account, is := object.(*v1beta1.NatsAccount); is {
-		if _, invalid := claims.Mappings(account.Spec.Mappings); invalid != nil {
-			steps.Note(preview.Blocked, "the account "+invalid.Error())
-		}
-	}
-	return steps, err
-}
-
-func previewEdit(ctx context.Context, reader client.Reader, object client.Object) (preview.Steps, error) {
 	live, _ := reflect.TypeAssert[client.Object](reflect.New(reflect.TypeOf(object).Elem()))
 	if err := reader.Get(ctx, client.ObjectKeyFromObject(object), live); err != nil {
 		return previewNew(ctx, reader, object, err)

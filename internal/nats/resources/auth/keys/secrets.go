@@ -140,12 +140,10 @@ func WriteCredentials(
 		data[v1beta1.BearerTokenKey] = []byte(creds.Token)
 	}
 
+	err = cmp.Or(err, CheckTarget(user))
 	switch {
 	case err != nil:
 		return err
-	case !isValidTarget(ref):
-		return resource.Stalled(v1beta1.ReasonInvalidKeys, "spec.credentials has an invalid Secret name or key.").
-			With(wait.Do("Correct it"))
 	case creds.secret == nil:
 		owner := metav1.NewControllerRef(user, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsUser))
 		return api.Create(ctx, &corev1.Secret{Data: data, ObjectMeta: metav1.ObjectMeta{
@@ -171,6 +169,15 @@ func WriteCredentials(
 		_, err = apply.Patch(ctx, api, creds.secret, func(next *corev1.Secret) { next.Data = data })
 		return err
 	}
+}
+
+// CheckTarget returns a problem if no Secret can have the name and key in a user's spec.credentials.
+func CheckTarget(user *v1beta1.NatsUser) error {
+	if isValidTarget(CredentialsOf(user)) {
+		return nil
+	}
+	return resource.Stalled(v1beta1.ReasonInvalidKeys, "spec.credentials has an invalid Secret name or key.").
+		With(wait.Do("Correct it"))
 }
 
 func isValidTarget(ref v1beta1.SeedSecretKeySelector) bool {

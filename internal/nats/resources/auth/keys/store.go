@@ -188,6 +188,17 @@ func (s *Store) Ensure(ctx context.Context, owner Owner) (Set, error) {
 	return Set{Identity: identity, Signers: signers}, nil
 }
 
+// CheckSupplied returns the first problem with the seeds that the owner's spec names. It generates nothing.
+func (s *Store) CheckSupplied(ctx context.Context, owner Owner) (err error) {
+	if len(owner.Keys.Signing) > 0 {
+		_, err = s.signing(ctx, owner, readOnly)
+	}
+	if err == nil && owner.IsAdopted() {
+		_, err = s.identity(ctx, owner)
+	}
+	return err
+}
+
 // Signers returns the signing keys of another object, possibly from the cache. It skips unusable keys, which the
 // owner reports itself, and generates nothing.
 func (s *Store) Signers(ctx context.Context, owner Owner) (Signers, error) {

@@ -24,6 +24,16 @@ func Denial(user *v1beta1.NatsUser, account refs.Account, unresolved error) erro
 		With(wait.EditSpec("Set spec.role to one of them"))
 }
 
+// CheckRole returns a problem if the user has a role that the account does not list.
+func CheckRole(user *v1beta1.NatsUser, account refs.Account) error {
+	role := user.Spec.Role
+	if role == "" || slices.ContainsFunc(account.Spec.Roles, func(spec v1beta1.Role) bool { return spec.Name == role }) {
+		return nil
+	}
+	return resource.Waiting(v1beta1.ReasonRoleNotFound, "%s has no role %s.", account.ID(), role).
+		With(wait.Do("Add it to spec.roles, or choose another"))
+}
+
 // chooseSigner returns the account's signing key for the JWT that replaces one signed by issuer, and the key that
 // signs it. The two differ for a user with a role.
 func (s *State) chooseSigner(signers keys.Signers, issuer string) (listed, signer keys.Key, err error) {
@@ -43,9 +53,8 @@ func (s *State) chooseSigner(signers keys.Signers, issuer string) (listed, signe
 
 	listed = signers.Choose(issuer, accepted)
 	signer = listed.ForRole(role)
-	if !slices.ContainsFunc(s.Account.Spec.Roles, func(spec v1beta1.Role) bool { return spec.Name == role }) {
-		return listed, signer, resource.Waiting(v1beta1.ReasonRoleNotFound, "%s has no role %s.", s.Account.ID(), role).
-			With(wait.Do("Add it to spec.roles, or choose another"))
+	if err := CheckRole(s.User, s.Account); err != nil {
+		return listed, signer, err
 	}
 
 	if s.Claims.SigningKeys[signer.Public] == nil {

@@ -33,8 +33,10 @@ func (s *session) finalize(ctx context.Context) error {
 // deleteIfOwned deletes the server object if it carries the resource's marker. It first rereads both, because the user
 // may just have changed the policy. cause names the consent.
 func (s *session) deleteIfOwned(ctx context.Context, cause string) error {
-	if err := s.CheckCurrent(ctx); err != nil {
-		return err
+	if !s.isPreview() {
+		if err := s.CheckCurrent(ctx); err != nil {
+			return err
+		}
 	}
 
 	info, err := s.api.Get(ctx, s.Spec.ServerName())

@@ -4,23 +4,27 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/api/resource"
+	clientevents "k8s.io/client-go/tools/events"
+	"k8s.io/utils/clock"
+	"k8s.io/utils/keymutex"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
-	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	kitresource "github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/forecast"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/lifecycle"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
@@ -33,10 +37,22 @@ type Commit interface {
 	HasStream(connection client.ObjectKey, name string) bool
 	// CreatesAccount reports whether they create the servers or the account that the NatsConnection leads to.
 	CreatesAccount(ctx context.Context, connection client.ObjectKey) bool
+	// Forecast returns the planned state of that account, and the limits that they give it, if any.
+	Forecast(ctx context.Context, connection client.ObjectKey) (*forecast.Account, *jsapi.Account)
+	// Edits reports whether they change the spec of the NatsCluster.
+	Edits(cluster *clusterv1beta1.NatsCluster) bool
 }
 
-// Preview returns what reconciling a stream, consumer or bucket would do. It only reads, so it cannot report whether
-// the server accepts the configuration.
+// NewIndex returns the index through which the client of Preview must list.
+func NewIndex() *preview.Index {
+	return &preview.Index{Values: indexKeys, NeedsAll: func(key string) bool {
+		// An unmarked object rarely has an owner, and previewing its adoption needs no cluster-wide role.
+		return !strings.HasPrefix(key, ownedPrefix)
+	}}
+}
+
+// Preview returns what reconciling a stream, consumer or bucket would do. It takes the controller's steps against the
+// commit's forecast, where the previews of other resources then see the result.
 func Preview(
 	ctx context.Context, c client.Client, pool *connect.Pool, id owner.ID, site owner.Site, commit Commit,
 	object client.Object,
@@ -44,9 +60,13 @@ func Preview(
 	object = object.DeepCopyObject().(client.Object)
 	s := &session{
 		reconciler: &reconciler{
-			access: access.Connector{Client: unindexed{c}, Live: c, Pool: pool, Transport: jsapi.Over, Dial: true},
-			kind:   managed.Kind{Name: object.GetObjectKind().GroupVersionKind().Kind},
+			access:     access.Connector{Client: c, Live: c, Pool: pool, Transport: jsapi.Over, Dial: true},
+			kind:       managed.Kind{Name: object.GetObjectKind().GroupVersionKind().Kind},
+			workQueues: keymutex.NewHashed(1),
 		},
+		Session: &kitresource.Session{Env: kitresource.Env{
+			Client: c, Clock: clock.RealClock{}, Events: events.Recorder{Events: &clientevents.FakeRecorder{}},
+		}},
 		Resource: managed.View(object),
 		key:      client.ObjectKeyFromObject(object),
 		commit:   commit,
@@ -56,55 +76,112 @@ func Preview(
 	s.site = site
 	s.Recall()
 	steps, err := s.preview(ctx)
-	if err == nil {
-		return steps
-	}
-	if s.awaitsCommit(ctx, err) {
-		return s.previewInCommit(ctx)
-	}
-	if refused, isRefusal := errors.AsType[*refusal.Error](err); isRefusal {
-		return preview.Only(preview.Blocked, refused.Cause)
-	}
-
-	switch resource.ReasonOf(err) {
-	case "", v1beta1.ReasonStreamNotFound, v1beta1.ReasonStreamNotReady, v1beta1.ReasonConnectionNotFound,
-		v1beta1.ReasonConnectionFailed:
-		return preview.Only(preview.Unknown, err.Error())
-	}
-	return preview.Only(preview.Blocked, err.Error())
-}
-
-// awaitsCommit reports whether the error only shows that the commit has yet to create the place of a new object.
-func (s *session) awaitsCommit(ctx context.Context, err error) bool {
-	mayCreate := s.AdoptionPolicy != v1beta1.AdoptionAdopt && s.Status.Server.Created == ""
-	reason := resource.ReasonOf(err)
 	switch {
-	case !mayCreate:
-		return false
-	case jsapi.IsStreamNotFound(err):
-		return s.isStreamInCommit || s.commit.HasStream(s.connection, s.api.Stream)
-	case s.conn == nil && (reason == "" || reason == v1beta1.ReasonConnectionFailed):
-		return s.commit.CreatesAccount(ctx, s.connection)
+	case err == nil:
+		return steps
+	case s.mayCreate() && jsapi.IsStreamNotFound(err) && s.isStreamInCommit: // behind another NatsConnection
+		return preview.Steps{{Action: preview.Create, Reason: s.Title()}, s.markerCaution()}
 	}
-	return false
+	return append(s.describeFailure(ctx, err), steps...)
 }
 
-// previewInCommit describes an object whose servers, account or stream do not exist yet.
-func (s *session) previewInCommit(ctx context.Context) (steps preview.Steps) {
-	declared, _ := s.Declared() // an invalid spec is reported first
-	creation, err := s.describeCreation(ctx, declared)
+// mayCreate reports whether the resource has never had an object, and would create one.
+func (s *session) mayCreate() bool {
+	return s.AdoptionPolicy != v1beta1.AdoptionAdopt && s.Status.Server.Created == ""
+}
+
+// describeFailure returns the step for the error of a preview.
+func (s *session) describeFailure(ctx context.Context, err error) preview.Steps {
+	reason := kitresource.ReasonOf(err)
+	message := err.Error()
+	explained, isExplained := errors.AsType[*refusal.Error](err)
+	dependsOnServers := reason == v1beta1.ReasonUnsupportedByServer
+	switch {
+	case isExplained:
+		dependsOnServers = explained.Reply != nil && !jsapi.IsSubjectOverlap(err)
+		explained.Reply = nil // no server has sent it
+		message = s.refused(explained).Error()
+	case forecast.IsRefusal(err) || jsapi.IsRejected(err):
+		dependsOnServers = !jsapi.IsRejected(err) || jsapi.IsTooFewMembers(err)
+		message = "The server would reject the configuration: " + message + "."
+	case slices.Contains([]string{
+		"", v1beta1.ReasonStreamNotFound, v1beta1.ReasonStreamNotReady, v1beta1.ReasonConnectionNotFound,
+		v1beta1.ReasonConnectionFailed,
+	}, reason):
+		return preview.Only(preview.Unknown, message)
+	}
+
+	if dependsOnServers {
+		if cluster, _, _ := s.readPreviewedCluster(ctx); cluster != nil && s.commit.Edits(cluster) {
+			return preview.Only(preview.Unknown, "This works only if the edit of NatsCluster "+cluster.Name+
+				" removes the following obstacle. "+message)
+		}
+	}
+	return preview.Only(preview.Blocked, message)
+}
+
+// connectToForecast is connect for a preview. The servers or the account may not exist yet.
+func (s *session) connectToForecast(ctx context.Context) error {
+	err := s.connect(ctx)
+	reason := kitresource.ReasonOf(err)
+	hasNoServer := err != nil && s.conn == nil && (reason == "" || reason == v1beta1.ReasonConnectionFailed)
+	if hasNoServer && s.mayCreate() && s.commit.CreatesAccount(ctx, s.connection) {
+		err = nil
+	}
 	if err != nil {
-		return preview.Only(preview.Unknown, err.Error())
+		return err
 	}
 
-	steps.Note(preview.Create, creation)
-	steps.Note(preview.Caution, s.markerWarning())
-	return steps
+	account, limits := s.commit.Forecast(ctx, s.connection)
+	s.api.Transport = account.Over(forecast.Source{Live: s.api.Transport, Limits: limits, Servers: s.readServers})
+	return nil
 }
 
+// readPreviewedCluster returns the resource's NatsConnection, and its NatsCluster if that is certain to store the data.
+func (s *session) readPreviewedCluster(
+	ctx context.Context,
+) (*clusterv1beta1.NatsCluster, *natsv1beta1.NatsConnection, error) {
+	connection := &natsv1beta1.NatsConnection{}
+	if err := s.access.Client.Get(ctx, s.connection, connection); err != nil {
+		return nil, nil, err
+	}
+
+	cluster, isCertain, err := s.readNatsCluster(ctx, connection)
+	if !isCertain || surroundingsOf(cluster, connection.Spec.JetStreamDomain, isCertain).Members == 0 {
+		cluster = nil
+	}
+	return cluster, connection, err
+}
+
+// readServers returns what is known about the servers that would store a stream.
+func (s *session) readServers(ctx context.Context) (servers forecast.Servers, err error) {
+	cluster, connection, err := s.readPreviewedCluster(ctx)
+	if err != nil {
+		return servers, err
+	}
+
+	servers.IsStandalone = s.isStandalone(connection.Spec.JetStreamDomain)
+	if cluster == nil || (cluster.Spec.Gateway != nil && s.PinnedCluster() == "") { // another cluster may have room
+		return servers, nil
+	}
+
+	servers.Members = int64(cluster.Spec.Replicas)
+	if status := cluster.Status.JetStream; status != nil {
+		servers.MaxMemory = bytesOf(status.Limits.MaxMemoryStore)
+		servers.MaxFile = bytesOf(status.Limits.MaxFileStore)
+	}
+	return servers, nil
+}
+
+func bytesOf(quantity *resource.Quantity) int64 {
+	value := ptr.Deref(quantity, resource.Quantity{})
+	return value.Value()
+}
+
+// preview can return steps with an error: a loss follows as soon as a gate that only waits for a pause has opened.
 func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) {
 	_, invalid := s.Declared()
-	connectErr := s.connect(ctx)
+	connectErr := s.connectToForecast(ctx)
 	if err := cmp.Or(invalid, connectErr); err != nil {
 		return nil, err
 	}
@@ -119,20 +196,59 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 		return nil, err
 	}
 
-	delay, err := s.awaitReplicas(ctx, state, next, time.Now())
+	delay, err := s.awaitReplicas(ctx, state, next, s.Clock.Now())
 	if err != nil {
 		return nil, err
 	}
+
+	described, err := s.describeStep(ctx, state.Current, next)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.rehearse(ctx, state.Current, next); err != nil {
+		if kitresource.WaitOf(err).Gate == gateIdle {
+			steps.Discard(next.Cause, next.Loss)
+		}
+		return steps, err
+	}
+
 	steps.Note(preview.Wait, delay.Wait.Cause)
 	steps.Note(preview.Caution, delay.Warning)
+	steps = append(steps, described...)
+	steps.Note(preview.Caution, s.describeIneffective(ctx, state.Current, next))
+	if state.Current == nil || !state.Current.Config.IsMarked() {
+		steps = append(steps, s.markerCaution())
+	}
 
+	steps.Discard(next.Cause, next.Loss)
+	return steps, nil
+}
+
+// rehearse performs a step against the forecast. An update that moves or scales a stream can take several requests.
+func (s *session) rehearse(ctx context.Context, current *jsapi.Info, next lifecycle.Step) error {
+	const maxRequests = 4
+	for range maxRequests {
+		_, err := s.perform(ctx, current, next)
+		if kitresource.ReasonOf(err) != v1beta1.ReasonReconfiguring {
+			return err
+		}
+
+		current, err = s.api.Get(ctx, s.Spec.ServerName())
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// describeStep returns the steps for a change that succeeds. current is nil if the object does not exist.
+func (s *session) describeStep(
+	ctx context.Context, current *jsapi.Info, next lifecycle.Step,
+) (steps preview.Steps, err error) {
 	switch next.Action {
 	case lifecycle.Create:
 		creation, err := s.describeCreation(ctx, next.Desired)
-		if err != nil {
-			return nil, err
-		}
-		steps.Note(preview.Create, creation)
+		return preview.Only(preview.Create, creation), err
 	case lifecycle.Recreate:
 		steps.Note(preview.Replace, s.Title()+" is recreated and loses its position")
 	case lifecycle.Import:
@@ -144,29 +260,38 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 			steps.Note(preview.Adopt, s.Title()+" is reclaimed from an earlier resource of this name")
 		}
 		steps.Note(preview.Keep, next.Kept)
-		if changed := config.Diff(state.Current.Config.OwnedBy(next.Desired.Owner()), next.Desired); len(changed) > 0 {
-			remarks := promotionWarning(changed) + removalRemark(state.Current, next.Desired)
+		if changed := config.Diff(current.Config.OwnedBy(next.Desired.Owner()), next.Desired); len(changed) > 0 {
+			remarks := promotionWarning(changed) + removalRemark(current, next.Desired)
 			steps.Note(preview.Update, s.Title()+": "+s.Spec.FieldNames(changed)+remarks)
 		}
 	}
-
-	if state.Current == nil || !state.Current.Config.IsMarked() {
-		steps.Note(preview.Caution, s.markerWarning())
-	}
-
-	steps.Discard(next.Cause, next.Loss)
 	return steps, nil
 }
 
-// markerWarning says what the ownership marker changes for clients.
-func (s *session) markerWarning() string {
-	code := "10058"
-	if s.IsConsumer() {
-		code = "10148"
+// describeIneffective names the settings of a rehearsed step that have no effect, or returns "".
+func (s *session) describeIneffective(ctx context.Context, current *jsapi.Info, next lifecycle.Step) string {
+	var remarks []string
+	if s.memo.overridden != "" {
+		remarks = append(remarks, "The server overrides "+s.memo.overridden+".")
 	}
-	return fmt.Sprintf("An application that creates this %s itself will get error %s, because of the ownership marker. "+
-		"To hand it back: kubectl holdfast release %s/%s -n %s",
-		s.Noun, code, strings.ToLower(s.Kind()), s.key.Name, s.key.Namespace)
+
+	placement, _ := next.Declared["placement"].(map[string]any)
+	if len(placement) > 0 && (current == nil || !config.Same(current.Config, next.Desired, "placement")) {
+		if servers, _ := s.readServers(ctx); servers.IsStandalone {
+			remarks = append(remarks, "spec.placement has no effect on a standalone server.")
+		}
+	}
+	return strings.Join(remarks, " ")
+}
+
+// markerCaution says what the ownership marker changes for clients. It names no object, so that a plan prints it once.
+func (s *session) markerCaution() preview.Step {
+	subject := "stream or bucket itself will get error 10058"
+	if s.IsConsumer() {
+		subject = "consumer itself will get error 10148"
+	}
+	return preview.Step{Action: preview.Caution, Reason: "An application that creates a managed " + subject +
+		", because of the ownership marker. To hand one back: kubectl holdfast release KIND/NAME"}
 }
 
 // promotionWarning returns the warning for an update that removes a mirror, or "".
@@ -183,32 +308,4 @@ func removalRemark(current *jsapi.Info, desired config.Config) string {
 		return "; its replicas are checked first where possible"
 	}
 	return ""
-}
-
-// unindexed answers lookups by index key without the manager's cache.
-type unindexed struct{ client.Client }
-
-// List implements client.Reader.
-func (c unindexed) List(ctx context.Context, list client.ObjectList, options ...client.ListOption) error {
-	selector := (&client.ListOptions{}).ApplyOptions(options).FieldSelector
-	if selector == nil {
-		return c.Client.List(ctx, list, options...)
-	}
-
-	key, _ := selector.RequiresExactMatch(index)
-	err := c.Client.List(ctx, list)
-	if apierrors.IsForbidden(err) && strings.HasPrefix(key, ownedPrefix) {
-		return nil // an unmarked object rarely has an owner, and previewing its adoption needs no cluster-wide role
-	}
-	if err != nil {
-		return err
-	}
-
-	items, err := meta.ExtractList(list)
-	items = slices.DeleteFunc(items, func(item runtime.Object) bool {
-		return !slices.Contains(indexKeys(item.(client.Object)), key)
-	})
-
-	setErr := meta.SetList(list, items)
-	return cmp.Or(err, setErr)
 }

@@ -134,6 +134,9 @@ type session struct {
 	isStreamInCommit bool
 }
 
+// isPreview reports whether the session runs against a forecast of the servers, and must not write to Kubernetes.
+func (s *session) isPreview() bool { return s.commit != nil }
+
 // start returns the handler for one reconcile of a resource.
 func (r *reconciler) start(loop *resource.Session, object client.Object) resource.Handler {
 	s := &session{reconciler: r, Session: loop, Resource: managed.View(object), key: client.ObjectKeyFromObject(object)}

@@ -101,7 +101,7 @@ func (s *session) resolveStream(
 		return "", ref, err
 	}
 
-	if s.commit != nil {
+	if s.isPreview() {
 		own := stream.Spec.ConnectionRef
 		connection := client.ObjectKey{Namespace: own.NamespaceFrom(stream.Namespace), Name: own.Name}
 		s.isStreamInCommit = s.commit.HasStream(connection, managed.View(stream).Spec.Name)

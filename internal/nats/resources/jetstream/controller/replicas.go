@@ -66,9 +66,16 @@ func (s *session) readSurroundings(ctx context.Context, desired config.Config) (
 		return lifecycle.Surroundings{Members: 1}, nil
 	}
 
-	around, err := s.readNatsCluster(ctx, connection)
-	if err != nil || s.conn == nil {
+	var around lifecycle.Surroundings
+	cluster, isCertain, err := s.readNatsCluster(ctx, connection)
+	if err != nil {
 		return around, err
+	}
+	if cluster != nil {
+		around = surroundingsOf(cluster, connection.Spec.JetStreamDomain, isCertain)
+	}
+	if s.api.Transport == nil {
+		return around, nil
 	}
 
 	limited, cancel := context.WithTimeout(ctx, accountTimeout)
@@ -92,31 +99,31 @@ func (s *session) isStandalone(domain string) bool {
 	return hasJetStream && s.conn.ConnectedClusterName() == "" && (domain == "" || domain == s.conn.ConnectedDomain())
 }
 
-// readNatsCluster returns the size of the NatsCluster that will store a stream, or the zero value if there is none. The
-// servers cannot tell a small cluster from one whose third server has yet to start.
+// readNatsCluster returns the NatsCluster that will store a stream, or nil if there is none. isCertain is false if it
+// merely has the right name. The servers cannot tell a small cluster from one whose third server has yet to start.
 func (s *session) readNatsCluster(
 	ctx context.Context, connection *natsv1beta1.NatsConnection,
-) (around lifecycle.Surroundings, err error) {
+) (_ *clusterv1beta1.NatsCluster, isCertain bool, err error) {
 	key, isAddressed := connect.ClusterOf(connection)
 	if !isAddressed && s.conn != nil {
 		key = client.ObjectKey{Namespace: connection.Namespace, Name: s.conn.ConnectedClusterName()}
 	}
 	pinned := s.PinnedCluster()
-	isCertain := isAddressed && (pinned == "" || pinned == key.Name)
+	isCertain = isAddressed && (pinned == "" || pinned == key.Name)
 	key.Name = cmp.Or(pinned, key.Name)
 	if key.Namespace == "" || len(validation.IsDNS1123Subdomain(key.Name)) > 0 {
-		return around, nil
+		return nil, false, nil
 	}
 
 	var cluster clusterv1beta1.NatsCluster
 	err = s.access.Live.Get(preview.Optional(ctx), key, &cluster)
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || meta.IsNoMatchError(err) {
-		return around, nil
+		return nil, false, nil
 	}
 	if err != nil {
-		return around, fmt.Errorf("reading the size of NatsCluster %s: %w", key, err)
+		return nil, false, fmt.Errorf("reading the size of NatsCluster %s: %w", key, err)
 	}
-	return surroundingsOf(&cluster, connection.Spec.JetStreamDomain, isCertain), nil
+	return &cluster, isCertain, nil
 }
 
 // surroundingsOf describes a NatsCluster. One that merely has the right name is no reason for a single replica.

@@ -69,7 +69,7 @@ func TestRecreatedResourceOwnsItsStreamBeforeItTakesItBack(t *testing.T) {
 		successor.Namespace = "a"
 		successor.UID = "new"
 		successor.Status.Ownership.UID = holds
-		cached := unindexed{fake.NewClientBuilder().WithScheme(scheme).WithObjects(successor).Build()}
+		cached := NewIndex().Over(fake.NewClientBuilder().WithScheme(scheme).WithObjects(successor).Build(), "")
 		s := &session{
 			reconciler: &reconciler{access: access.Connector{Client: cached}},
 			Resource:   managed.View(rival), identity: owner.DefaultID.Of(v1beta1.KindNatsStream, rival),

@@ -402,6 +402,10 @@ func invalidPaths(err error) (paths []string) {
 
 // editSpec patches the configuration in the spec, unless change has no effect.
 func (s *session) editSpec(ctx context.Context, change func(config.Spec)) error {
+	if s.isPreview() {
+		return nil
+	}
+
 	preview := managed.View(s.Object.DeepCopyObject().(client.Object)).Spec
 	change(preview)
 	if equality.Semantic.DeepEqual(preview, s.Spec) {

@@ -39,7 +39,7 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 		request = config.NextUpdate(current.Config, request)
 	}
 
-	if !s.IsConsumer() && removesReplicas(current, request) {
+	if !s.IsConsumer() && !s.isPreview() && removesReplicas(current, request) {
 		if err := s.verifyRemoval(ctx, current); err != nil {
 			return nil, err
 		}
@@ -199,7 +199,9 @@ func (s *session) releaseSubjects(ctx context.Context, current config.Config, de
 	err := s.Client.List(ctx, &streams, client.MatchingFields{index: key}, client.UnsafeDisableDeepCopy)
 	var wanted []string
 	for _, other := range streams.Items {
-		if other.UID != s.Object.GetUID() && managed.View(&other).Ready().Reason == v1beta1.ReasonConflict {
+		view := managed.View(&other)
+		isWaiting := view.Ready().Reason == v1beta1.ReasonConflict || (s.isPreview() && !view.IsApplied())
+		if other.UID != s.Object.GetUID() && isWaiting {
 			wanted = append(wanted, other.Spec.Subjects...)
 		}
 	}

@@ -30,6 +30,8 @@ type Limits struct {
 	MaxStreams      int64 `json:"max_streams"`
 	MaxConsumers    int64 `json:"max_consumers"`
 	MaxAckPending   int64 `json:"max_ack_pending"`
+
+	MaxBytesRequired bool `json:"max_bytes_required"`
 }
 
 // HasTiers reports whether the limits depend on the replica count.
