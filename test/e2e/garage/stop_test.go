@@ -40,8 +40,8 @@ const (
 // retries overwrite objects through it. The rollout finds Pods with a long grace period, as after a takeover.
 func TestStopsLoseNoOverwrittenObject(t *testing.T) {
 	tier.FullOnly(t)
-	f := stopFixture{Test: garageenv.Wrap(changes.Start(t, framework.GarageQuick()))}
-	f.ApplyManifest("stop.yaml", "$IMAGE", images.QuickGarage(f.Box))
+	f := stopFixture{Test: garageenv.Wrap(changes.Start(t, framework.GarageShortDelay()))}
+	f.ApplyManifest("stop.yaml", "$IMAGE", images.ShortDelayGarage())
 	f.kubelets = kubelets{TB: t, env: f.Garage(), ctx: f.Context(), namespace: f.Namespace}
 	f.kubelets.untilReady()
 	f.suspendWithLongGracePeriod()
@@ -211,7 +211,8 @@ func (f stopFixture) verify() {
 	f.Helper()
 	const token = "after-stops"
 	f.kubectl("annotate", "garagecluster", garageenv.Name, common.AnnotationVerify+"="+token)
-	f.Until(20*time.Minute, "verified", func(cluster *v1beta2.GarageCluster) (bool, string) {
+	// Each member can wait a quarter of an hour for its most recent blocks.
+	f.Until(45*time.Minute, "verified", func(cluster *v1beta2.GarageCluster) (bool, string) {
 		v := cluster.Status.Verification
 		isCurrent := v.Request == token && v.VerifiedAt != nil && !v.VerifiedAt.Before(v.RequestedAt)
 		return isCurrent && v.Result == common.Verified, fmt.Sprintf("%+v", v)
