@@ -28,9 +28,11 @@ rules:
   - {apiGroups: [batch], resources: [jobs], verbs: [list]}
   - {apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [get, list]}
   - {apiGroups: [garage.rajsingh.info], resources: [garagenodes], verbs: [watch]}
+  - {apiGroups: [gateway.networking.k8s.io], resources: [httproutes], verbs: [list]}
   - {apiGroups: [jetstream.nats.io], resources: [accounts, consumers, keyvalues, objectstores, streams], verbs: [list]}
   - {apiGroups: [karpenter.sh], resources: [nodeclaims], verbs: [get]}
   - {apiGroups: [monitoring.coreos.com], resources: [prometheusrules, servicemonitors], verbs: [list]}
+  - {apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list]}
   - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, list]}
   - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [get]}

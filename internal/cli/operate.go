@@ -247,7 +247,7 @@ func (a *app) predict(ctx context.Context, s *kube.Session, request *operate.Req
 		steps = steps.Despite(planner.PreviewLive(ctx, request.Preview))
 	}
 
-	request.AddLoss(steps.Loss())
+	request.AddLoss(append(steps.Loss(), steps.AtRisk()...))
 	return steps
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/yaml"
@@ -257,5 +258,46 @@ func TestPreviewNamesWhatClientsLose(t *testing.T) {
 		if steps := must.Get(unchanged.Preview(t.Context())); len(steps) > 0 {
 			t.Errorf("%s: steps without the edit = %v, want none", name, steps)
 		}
+	}
+}
+
+func TestPreviewNamesTheUsersOwnRoutes(t *testing.T) {
+	route := func(kind, metadata, spec string) *unstructured.Unstructured {
+		version := map[string]string{"Ingress": "networking.k8s.io/v1", "HTTPRoute": "gateway.networking.k8s.io/v1"}[kind]
+		object := &unstructured.Unstructured{}
+		must.Succeed(t, yaml.Unmarshal(fmt.Appendf(nil, "{apiVersion: %s, kind: %s, metadata: {namespace: x, %s}, spec: %s}",
+			version, kind, metadata, spec), object))
+		return object
+	}
+	ingress := func(metadata, port string) *unstructured.Unstructured {
+		return route("Ingress", metadata, "{rules: [{http: {paths: [{backend: {service: {name: g, port: "+port+"}}}]}}]}")
+	}
+	const owned = "ownerReferences: [{apiVersion: garage.rajsingh.info/v1beta2, kind: GarageCluster, controller: true}]"
+	live := fake.NewClientBuilder().WithScheme(kube.Scheme).WithObjects(
+		ingress("name: by-number", "{number: 3900}"),
+		ingress("name: by-name", "{name: s3}"),
+		ingress("name: web", "{number: 3902}"),
+		ingress("name: corrected", "{number: 3900}"),
+		ingress("name: rendered, "+owned, "{number: 3900}"),
+	).Build()
+
+	edit := Edit{
+		Live:   live,
+		Before: decode(t, &v1beta2.GarageCluster{}, "g", "spec: {storage: {replicas: 3}}"),
+		After:  decode(t, &v1beta2.GarageCluster{}, "g", "spec: {storage: {replicas: 3}, s3Api: {bindPort: 80}}"),
+		Input: []*unstructured.Unstructured{
+			ingress("name: corrected", "{number: 80}"),
+			route("HTTPRoute", "name: api", "{rules: [{backendRefs: [{name: g, port: 3900}]}]}"),
+			route("HTTPRoute", "name: foreign", "{rules: [{backendRefs: [{name: g, namespace: other, port: 3900}]}]}"),
+		},
+	}
+
+	want := preview.Steps{{
+		Action:  preview.Caution,
+		Targets: []string{"Ingress by-number", "HTTPRoute api"},
+		Reason:  "forwards to port 3900 of Service g, which will no longer serve s3; use port 80 of Service g",
+	}}
+	if diff := cmp.Diff(want, must.Get(edit.Preview(t.Context()))[1:]); diff != "" {
+		t.Errorf("steps after that for the address (-want +got):\n%s", diff)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -36,6 +37,8 @@ type Edit struct {
 	Steps preview.Steps
 	// Secrets has the Secrets of the resource's namespace that are applied together with it, by name.
 	Secrets map[string]*corev1.Secret
+	// Input has all manifests that are applied together with it, and nil for a document that could not be read.
+	Input []*unstructured.Unstructured
 }
 
 // Preview returns a Caution for everything that the edit removes. It returns none for a kind without addresses.
@@ -50,7 +53,7 @@ func (e Edit) Preview(ctx context.Context) (preview.Steps, error) {
 	}
 
 	names := e.compareCertificates(ctx, before.certificates, after.certificates)
-	return append(compare(before.addresses, after.addresses), names...), nil
+	return slices.Concat(compare(before.addresses, after.addresses), e.findBrokenRoutes(ctx, before, after), names), nil
 }
 
 // leaving returns the members whose names disappear. Unlike a Garage node, a replaced NATS server keeps its name.

@@ -28,6 +28,8 @@ const annotationHostname = "external-dns.alpha.kubernetes.io/hostname"
 type surface struct {
 	addresses    []address
 	certificates []certificate
+	// ports has the ports of the Services, to which the user's own routes can refer.
+	ports []servicePort
 }
 
 // addServices adds the addresses of the Services among the rendered objects. live has the existing Services, with the
@@ -50,6 +52,8 @@ func (s *surface) addServices(objects []client.Object, live []corev1.Service) {
 			base := address{listener: cmp.Or(port.TargetPort.StrVal, port.Name), port: strconv.Itoa(int(port.Port))}
 			base.policy = admittedBy(policy, port)
 			base.hasTLS = slices.ContainsFunc(s.certificates, func(c certificate) bool { return c.listener == base.listener })
+
+			s.ports = append(s.ports, servicePort{service: service.Name, listener: base.listener, ServicePort: port})
 
 			named := base
 			named.host = service.Name + "." + service.Namespace + ".svc"

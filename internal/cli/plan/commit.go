@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -20,7 +22,6 @@ import (
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 )
@@ -53,6 +54,9 @@ func (c commit) addIfReferable(manifest *unstructured.Unstructured, namespace st
 	typed, err := toTyped(manifest)
 	if err != nil {
 		return
+	}
+	if _, isEncrypted := manifest.Object["sops"]; isEncrypted {
+		return // its values are not those that will be applied
 	}
 
 	typed.SetNamespace(cmp.Or(typed.GetNamespace(), namespace))
@@ -89,18 +93,49 @@ func (c commit) get(ctx context.Context, key client.ObjectKey, into client.Objec
 
 // complete is get after the live object was read with the given result.
 func (c commit) complete(key client.ObjectKey, into client.Object, err error) (bool, error) {
-	planned, isDeclared := c.objects[objectID{kind: reflect.TypeOf(into), ObjectKey: key}]
-	if !isDeclared || !apierrors.IsNotFound(err) {
+	planned := c.find(key, into)
+	if planned == nil || !apierrors.IsNotFound(err) {
 		return false, err
 	}
 
-	reflect.ValueOf(into).Elem().Set(reflect.ValueOf(planned.DeepCopyObject()).Elem())
+	overwrite(into, planned)
 	return true, nil
+}
+
+// edit turns a stored object into what the commit makes of it. A Secret or a ConfigMap keeps its other keys.
+func (c commit) edit(stored client.Object) {
+	switch planned := c.find(client.ObjectKeyFromObject(stored), stored).(type) {
+	case *corev1.Secret:
+		secret := stored.(*corev1.Secret)
+		secret.Data = merged(secret.Data, planned.Data)
+	case *corev1.ConfigMap:
+		configMap := stored.(*corev1.ConfigMap)
+		configMap.Data = merged(configMap.Data, planned.Data)
+	case *natsv1beta1.NatsOperatorTrust, *natsv1beta1.NatsAccountTrust:
+		overwrite(stored, planned)
+	}
+}
+
+func merged[V any](stored, planned map[string]V) map[string]V {
+	all := map[string]V{}
+	maps.Copy(all, stored)
+	maps.Copy(all, planned)
+	return all
+}
+
+// overwrite makes into a copy of from, which has the same type.
+func overwrite(into, from client.Object) {
+	reflect.ValueOf(into).Elem().Set(reflect.ValueOf(from.DeepCopyObject()).Elem())
+}
+
+// find returns the commit's object of the same kind as like, or nil.
+func (c commit) find(key client.ObjectKey, like client.Object) client.Object {
+	return c.objects[objectID{kind: reflect.TypeOf(like), ObjectKey: key}]
 }
 
 // creates reports whether the commit has an object of the same kind as empty, and that does not exist yet.
 func (c commit) creates(ctx context.Context, key client.ObjectKey, empty client.Object) bool {
-	if c.objects[objectID{kind: reflect.TypeOf(empty), ObjectKey: key}] == nil {
+	if c.find(key, empty) == nil {
 		return false
 	}
 	isNew, _ := c.get(ctx, key, empty)
@@ -186,8 +221,9 @@ func (c commit) checkMayDial(ctx context.Context, connection *natsv1beta1.NatsCo
 	return nil
 }
 
-// An overlay shows the preview of one object the other objects that the commit creates, and its grants. That object
-// itself stays as it is in the cluster, because previews compare it with its manifest.
+// An overlay shows the preview of one object the other objects that the commit creates, and its grants. A cluster
+// also sees the edits of what its servers are rendered from. The object itself stays as it is stored, because previews
+// compare it with its manifest.
 type overlay struct {
 	client.Client
 	commit commit
@@ -199,6 +235,10 @@ func (o overlay) Get(ctx context.Context, key client.ObjectKey, into client.Obje
 	err := o.Client.Get(ctx, key, into, options...)
 	if reflect.TypeOf(into) == reflect.TypeOf(o.self) && key == client.ObjectKeyFromObject(o.self) {
 		return err
+	}
+
+	if err == nil && o.rendersServers() {
+		o.commit.edit(into)
 	}
 
 	isNew, err := o.commit.complete(key, into, err)
@@ -216,8 +256,11 @@ func (o overlay) List(ctx context.Context, into client.ObjectList, options ...cl
 		o.commit.addPolicies(policies, filter.Namespace)
 	}
 
-	if nodes, isNodes := into.(*garagev1beta1.GarageNodeList); isNodes && o.changesFactor() {
-		nodes.Items = withNew(o.commit, filter.Namespace, nodes.Items)
+	if nodes, isNodes := into.(*garagev1beta1.GarageNodeList); isNodes && o.rendersServers() {
+		all := withPlanned(o.commit, filter.Namespace, nodes.Items)
+		nodes.Items = lists.Filter(all, func(n garagev1beta1.GarageNode) bool {
+			return filter.LabelSelector == nil || filter.LabelSelector.Matches(labels.Set(n.Labels))
+		})
 	}
 
 	switch grants := into.(type) {
@@ -229,19 +272,13 @@ func (o overlay) List(ctx context.Context, into client.ObjectList, options ...cl
 	return err
 }
 
-// changesFactor reports whether the previewed object is a GarageCluster with a new replication factor, for which the
-// GarageNodes that are created with it count.
-func (o overlay) changesFactor() bool {
-	cluster, isCluster := o.self.(*v1beta2.GarageCluster)
-	return isCluster && replicationfactor.Pending(cluster)
-}
-
-// withNew returns the stored GarageNodes of a namespace, with those that the commit adds.
-func withNew(c commit, namespace string, stored []garagev1beta1.GarageNode) []garagev1beta1.GarageNode {
-	added := lists.Filter(withPlanned[garagev1beta1.GarageNode](c, namespace, nil), func(n garagev1beta1.GarageNode) bool {
-		return !slices.ContainsFunc(stored, func(old garagev1beta1.GarageNode) bool { return old.Name == n.Name })
-	})
-	return append(stored, added...)
+// rendersServers reports whether the previewed object is a cluster or one of its members.
+func (o overlay) rendersServers() bool {
+	switch o.self.(type) {
+	case *natscluster.NatsCluster, *v1beta2.GarageCluster, *garagev1beta1.GarageNode:
+		return true
+	}
+	return false
 }
 
 // withPlanned returns the stored objects of a namespace, with those that the commit adds or replaces.
@@ -252,8 +289,9 @@ func withPlanned[T any, P interface {
 	for _, object := range c.objects {
 		if planned, isSameKind := object.(P); isSameKind && planned.GetNamespace() == namespace {
 			isOld := func(old T) bool { return P(&old).GetName() == planned.GetName() }
-			stored = append(slices.DeleteFunc(stored, isOld), *planned)
+			stored = append(slices.DeleteFunc(stored, isOld), *planned.DeepCopyObject().(P))
 		}
 	}
+	slices.SortFunc(stored, func(a, b T) int { return cmp.Compare(P(&a).GetName(), P(&b).GetName()) })
 	return stored
 }

@@ -284,6 +284,7 @@ func (p Planner) previewAddresses(ctx context.Context, object *Object, accepted 
 		After:   accepted,
 		Steps:   object.Steps,
 		Secrets: p.commit.secrets(object.Namespace),
+		Input:   p.input,
 	}.Preview(ctx)
 	if err != nil && (len(object.Changes) > 0 || !apierrors.IsForbidden(err)) {
 		p.Warn(fmt.Sprintf("the addresses of %s %s are not compared: %v", object.Kind, object.Name, err))

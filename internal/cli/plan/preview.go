@@ -74,6 +74,9 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		}
 
 		cluster := &v1beta2.GarageCluster{}
+		if p.commit.find(name, cluster) != nil {
+			break // the prediction for the cluster includes its edited nodes
+		}
 		err = c.Get(ctx, name, cluster)
 		if apierrors.IsNotFound(err) {
 			return preview.Only(preview.Unknown, err.Error()), nil
@@ -179,8 +182,8 @@ func (p Planner) previewNATS(
 	}
 
 	r, err := p.Session.NATSReconciler(ctx, c, cluster)
-	if err != nil {
-		return nil, err
+	if err != nil { // no member can be reached
+		return preview.Only(preview.Unknown, err.Error()), nil
 	}
 
 	flags := operator.Flags
@@ -211,8 +214,8 @@ func (p Planner) previewGarage(
 
 	c.Client = client.NewDryRunClient(c.Client) // this operator has no DryRun flag, and previews by making its writes
 	r, err := p.Session.GarageReconciler(ctx, c, cluster)
-	if err != nil {
-		return nil, err
+	if err != nil { // no member can be reached
+		return preview.Only(preview.Unknown, err.Error()), nil
 	}
 
 	if err := r.PodDefaults.Parse(operator.Flags[podspec.DefaultsFlag]); err != nil {
@@ -225,6 +228,6 @@ func (p Planner) previewGarage(
 		r.Pools = nil
 	}
 
-	clients, err := key.PreviewRegion(ctx, p.Session, cluster)
+	clients, err := key.PreviewClients(ctx, p.Session, cluster)
 	return append(r.Preview(ctx, cluster, edited), clients...), err
 }

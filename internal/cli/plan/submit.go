@@ -174,7 +174,10 @@ func (p Planner) dryRun(ctx context.Context, manifest, live *unstructured.Unstru
 // isRejection reports whether validation or admission refused the object, as opposed to RBAC refusing the user.
 func isRejection(err error) bool {
 	isDeniedByAdmission := apierrors.IsForbidden(err) && !strings.Contains(err.Error(), "is forbidden: User ")
-	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsConflict(err) || isDeniedByAdmission
+	// In a server-side apply, an unknown field or a wrong type has the status 500.
+	isMistyped := err != nil && strings.Contains(err.Error(), "failed to create typed patch object")
+	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsConflict(err) ||
+		isDeniedByAdmission || isMistyped
 }
 
 // boilerplate matches what precedes the cause of a rejection. For a decoding error, that is the whole object.

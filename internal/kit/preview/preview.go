@@ -55,6 +55,8 @@ type Step struct {
 	Reason  string   `json:"reason,omitempty"`
 	// Loss is set if the action is Discard.
 	Loss loss.Loss `json:"loss,omitempty"`
+	// AtRisk is what an Unknown step could not rule out as a loss.
+	AtRisk loss.Loss `json:"atRisk,omitempty"`
 }
 
 // Steps is the predicted response to a change.

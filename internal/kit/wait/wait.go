@@ -36,6 +36,8 @@ type Gate struct {
 	Patience time.Duration
 	// Reason is the reason of the conditions that report the gate. It defaults to Name.
 	Reason string
+	// Refuses is true if the gate does not open by itself. Its patience only gives another object time to be applied.
+	Refuses bool
 }
 
 // ConditionReason returns the reason of the conditions that report the gate.

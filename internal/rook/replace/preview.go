@@ -9,26 +9,27 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 )
 
-// Preview returns the steps that would follow an accepted request. It reads Hazard, Selector and what Rule reads.
+// Preview returns the steps that would follow an accepted request. It reads OSD, Hazard, Selector and what Rule reads.
 func Preview(in Input) (steps preview.Steps) {
 	id := in.Record.OSD
-	rule := in.Rule()
-	forecast := rule.Forecast()
-	if rule.Health == degraded.Down { // only a scan of the node can tell whether it is dead
-		rule.Health = degraded.Dead
+	forecast := in.Rule().Forecast()
+	if in.Record.Health == degraded.Down { // only a scan of the node can tell whether it is dead
+		in.Record.Health = degraded.Dead
 	}
 
+	rule := in.Rule()
 	best := rule.Forecast()
-	switch {
-	case in.Hazard != "":
-		return preview.Only(preview.Blocked, in.Hazard)
-	case rule.Room.Problem() == "":
+	in.OSD.Requested = true
+	in.Slot = ceph.Slot{Exists: true, Up: rule.OSDs[id].Up, In: rule.OSDs[id].In, UUID: in.Record.UUID}
+	switch first := in.next().Wait; {
+	case first.Gate == gateRoom: // the plugin has a flag for the consent
+		return preview.Only(preview.Blocked, wait.Describe(in.noRoomWait(rule, wait.Do(runDegraded+": add --degraded"))))
+	case preview.Refuses(first):
+		return preview.Only(preview.Blocked, wait.Describe(first))
+	case first.Gate == gateRoomKnown:
+		return preview.Only(preview.Unknown, wait.Describe(first))
+	case !in.cannotDrain(rule):
 		steps.Add(preview.Drain, "It is marked out, and the other OSDs have room for its data.", ceph.Name(id))
-	case !in.OSD.AllowDegraded:
-		return preview.Only(preview.Blocked,
-			wait.Describe(in.noRoomWait(rule, wait.Do(runDegraded+": add --degraded"))))
-	case best.Refusal != "":
-		return preview.Only(preview.Blocked, wait.Describe(in.refusal(rule, best)))
 	default:
 		if forecast.Refusal != "" {
 			steps.Note(preview.Wait, "If the old disk is still readable, this is refused: "+forecast.Refusal+".")

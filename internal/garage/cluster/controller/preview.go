@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/housekeeping"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/scanner"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/sites"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/commands"
@@ -27,7 +26,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replace"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/retiresite"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
@@ -110,7 +108,10 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	retirement.Note(preview.Blocked, wait.Describe(status.CheckRetirementSpelling(snap.Cluster)))
 	snap = withRetirement(snap, record)
 
+	// A preview observes the cluster once, and assumes that a healthy cluster stays healthy.
 	inputs := inputBuilder{Env: env, Memory: &observations{}}
+	earlier := env.Clock.Now().Add(-health.StablePeriod)
+	inputs.Memory.Health.Observe(snap.WithoutLost().Processes.Incarnations(), true /* healthy */, earlier)
 	layoutInput := inputs.Layout(ctx, snap)
 	layoutPlan := layout.Decide(layoutInput)
 
@@ -130,8 +131,7 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	workload.PreviewDisks(&steps, snap)
 	previewRoles(&steps, snap, layoutInput)
 	if steps.Has(preview.Create, preview.Rebalance) {
-		steps.Note(preview.Wait, wait.Describe(layout.CheckWritable(layoutInput.ReadOnly)))
-		steps.Note(preview.Blocked, wait.Describe(checkMinHealthy(snap, layoutInput)))
+		previewLayoutGates(&steps, snap, layoutInput, layoutPlan)
 	}
 
 	if err := previewRollout(ctx, &steps, inputs, snap, layoutPlan); err != nil {
@@ -144,9 +144,7 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 		steps.Note(preview.Unknown, err.Error())
 	}
 	monitor.Preview(&steps, snap.WithoutLost(), env.Clock.Now())
-	if steps.Has(preview.Restart, preview.Drain, preview.Rebalance, preview.Verify) {
-		steps.Note(preview.Wait, health.WhyUnhealthy(health.Members(snap)))
-	}
+	previewHealth(&steps, snap.WithoutLost())
 
 	changing := changingStorage(snap, layoutInput, pools)
 	for i, s := range steps {
@@ -332,183 +330,6 @@ func previewRoles(steps *preview.Steps, snap observe.Snapshot, in layout.Input) 
 			steps.Add(preview.Blocked, node.Blocked, node.Name)
 		default:
 			steps.Add(preview.Rebalance, "a new layout version changes the capacity, zone or tags", node.Name)
-		}
-	}
-}
-
-// checkMinHealthy blocks if minNodesHealthy refuses every layout change, even after all new nodes have joined.
-func checkMinHealthy(snap observe.Snapshot, in layout.Input) wait.Wait {
-	mayJoinOthers := snap.Newest().Layout.Version == 0 // such as the other sites of a federation
-	if in.OpenEnded || mayJoinOthers {
-		return wait.Wait{}
-	}
-
-	local := sets.New(snap.DesiredNodes()...)
-	local.Insert(render.GatewayNames(snap.Cluster)...)
-	local.Insert(lists.Map(snap.Nodes, observe.Node.Name)...)
-	return layout.CheckMinHealthy(len(local)+countRemoteRoles(snap), in.MinHealthy)
-}
-
-// countRemoteRoles returns the number of roles in the layout that belong to no node of this site.
-func countRemoteRoles(snap observe.Snapshot) int {
-	remote := lists.Filter(snap.Newest().Layout.Roles, func(role adminapi.NodeRole) bool {
-		_, isLocal := snap.Nodes.WithID(role.ID)
-		return !isLocal
-	})
-	return len(remote)
-}
-
-func previewRollout(
-	ctx context.Context, steps *preview.Steps, inputs inputBuilder, snap observe.Snapshot, layoutPlan layout.Plan,
-) error {
-	in, err := inputs.Rollout(ctx, snap, layoutPlan)
-	if err != nil {
-		return err
-	}
-
-	behind := rollout.Decide(in, inputs.Env.Clock.Now()).Behind
-	for _, node := range in.Nodes {
-		if !slices.Contains(behind, node.Name) {
-			continue
-		}
-		problem := cmp.Or(wait.Describe(node.PVCProblem, node.LimitProblem), node.IdentityConflict)
-		switch {
-		case problem != "":
-			steps.Add(preview.Blocked, problem, node.Name)
-		case node.Unschedulable.Blocks() && node.Unschedulable.Gate.NeedsUser():
-			steps.Add(preview.Blocked, wait.Describe(node.Unschedulable), node.Name)
-		case node.Unschedulable.Blocks():
-			steps.Add(preview.Wait, wait.Describe(node.Unschedulable), node.Name)
-		case node.Suspended != "":
-			steps.Add(preview.Wait, node.Suspended, node.Name)
-		case node.Pod != nil && node.Pod.Revision.Config != node.Rendered.Config:
-			steps.Add(preview.Restart, "garage.toml changes", node.Name)
-		default:
-			steps.Add(preview.Restart, "the Pod template changes", node.Name)
-		}
-	}
-	return nil
-}
-
-func previewDrain(
-	ctx context.Context, steps *preview.Steps, inputs inputBuilder, snap observe.Snapshot, layoutPlan layout.Plan,
-) error {
-	steps.Note(preview.Blocked, status.ScaleDownMessage(drain.ScaleDownBlocker(snap)))
-	in, err := inputs.Drain(ctx, snap, layoutPlan)
-	if err != nil {
-		return err
-	}
-	if in.Request == nil {
-		return previewSiteDrain(ctx, steps, inputs, snap, layoutPlan)
-	}
-	node, _ := snap.Nodes.Get(in.Request.Name)
-	if node.GarageNode != nil && node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) {
-		return nil // the drain annotation is part of the acknowledgement
-	}
-
-	if !snap.Cluster.IsRetiring() { // the retirement names its nodes itself
-		const reason = "the data moves to the other nodes and is verified there"
-		steps.Add(preview.Drain, reason, in.Request.Name)
-		for _, other := range in.Others {
-			steps.Add(preview.Drain, reason, other.Name)
-		}
-	}
-
-	in.Trials = nil // only the operator can start one
-	previewScan(steps, snap, node)
-
-	for _, gate := range drain.Decide(in, inputs.Env.Clock.Now()).Gates {
-		switch {
-		case gate.Gate == health.GateHealthy:
-			continue // it needs two observations, and a preview makes one
-		case gate.Gate == drain.GateDirectories:
-			continue // it needs the operator's image, which a preview may not know
-		case gate.Gate.NeedsUser():
-			steps.Note(preview.Blocked, wait.Describe(gate))
-		default:
-			steps.Note(preview.Wait, gate.Cause)
-		}
-	}
-	return nil
-}
-
-// previewScan reports a node whose PVCs show that the trial scan of its drain would fail.
-func previewScan(steps *preview.Steps, snap observe.Snapshot, node observe.Node) {
-	pvc := render.ExclusivePVC(node.Pod, node.PVCs)
-	if pvc != "" && !scanner.UsesSidecar(snap.Cluster, node) {
-		closed := drain.GateDirectories.Closedf("a drain cannot scan PVC %s, which is ReadWriteOncePod", pvc)
-		steps.Note(preview.Blocked, wait.Describe(closed.With(scanner.UseSidecar)))
-	}
-}
-
-// withDrainRequested returns a copy of the snapshot in which the node at index i has the drain annotation.
-func withDrainRequested(snap observe.Snapshot, i int) observe.Snapshot {
-	snap.Nodes = slices.Clone(snap.Nodes)
-	snap.Nodes[i].GarageNode = snap.Nodes[i].GarageNode.DeepCopy()
-	metav1.SetMetaDataAnnotation(&snap.Nodes[i].GarageNode.ObjectMeta, v1beta2.AnnotationDrain, "true")
-	return snap
-}
-
-var (
-	// lastingGates are the preconditions of a drain that adding a node does not satisfy.
-	lastingGates = []wait.Gate{
-		drain.GateMode, drain.GatePeers, drain.GateVersions, drain.GateEngine, drain.GateScrubEnabled,
-	}
-	// roomGates are those that it can satisfy.
-	roomGates = []wait.Gate{drain.GateSurvivors, drain.GateFreeSpace}
-)
-
-// previewCycleDrain reports what would block the drain that ends a new cycle. By then the replacement has joined, and
-// cancelling needs a drain too.
-func previewCycleDrain(
-	ctx context.Context, steps *preview.Steps, inputs inputBuilder, snap observe.Snapshot, layoutPlan layout.Plan,
-) error {
-	cycles := replace.Decide(snap, assumeSettled)
-	i := slices.IndexFunc(snap.Nodes, func(node observe.Node) bool { return cycles[node.Name()].Action == replace.Create })
-	if i < 0 {
-		return nil
-	}
-
-	previewScan(steps, snap, snap.Nodes[i])
-	in, err := inputs.Drain(ctx, withDrainRequested(snap, i), layoutPlan)
-	if err != nil {
-		return err
-	}
-
-	previewLaterDrain(steps, drain.Decide(in, inputs.Env.Clock.Now()), "The replacement", lastingGates)
-	return nil
-}
-
-// previewSiteDrain reports what would block the drains of a retiring site, which start once its gateways have left.
-func previewSiteDrain(
-	ctx context.Context, steps *preview.Steps, inputs inputBuilder, snap observe.Snapshot, layoutPlan layout.Plan,
-) error {
-	if !snap.Cluster.IsRetiring() {
-		return nil
-	}
-	pending := snap.Cluster.Status.SiteRetirement.PendingNodes
-	i := slices.IndexFunc(snap.Nodes, func(node observe.Node) bool { return slices.Contains(pending, node.Name()) })
-	if i < 0 {
-		return nil
-	}
-
-	previewScan(steps, snap, snap.Nodes[i])
-	in, err := inputs.Drain(ctx, snap.WithoutGateways(), layoutPlan)
-	if err != nil {
-		return err
-	}
-
-	gates := slices.Concat(lastingGates, roomGates)
-	previewLaterDrain(steps, drain.Decide(in, inputs.Env.Clock.Now()), "The retirement", gates)
-	steps.Note(preview.Blocked, wait.Describe(layout.CheckMinHealthy(countRemoteRoles(snap), in.MinHealthy)))
-	return nil
-}
-
-// previewLaterDrain reports those of the gates that are closed in the plan of a drain that cannot start yet.
-func previewLaterDrain(steps *preview.Steps, plan drain.Plan, operation string, gates []wait.Gate) {
-	for _, closed := range plan.Gates {
-		if slices.Contains(gates, closed.Gate) {
-			steps.Note(preview.Blocked, operation+" ends with a drain: "+wait.Describe(closed))
 		}
 	}
 }

@@ -59,9 +59,10 @@ func (p Plan) WhyNotIdle() string {
 
 // Rejection returns the wait for a layout that Garage has rejected, or an open gate if the message is empty.
 func Rejection(gate wait.Gate, message string) wait.Wait {
-	return gate.If(message != "", "Garage rejected the layout change: "+message).
-		With(wait.EditSpec("Correct the zones, the capacities or the zone redundancy"))
+	return gate.If(message != "", "Garage rejected the layout change: "+message).With(correctLayout)
 }
+
+var correctLayout = wait.EditSpec("Correct the zones, the capacities or the zone redundancy")
 
 // Only returns the waits at the given gates. Like Explained, it is for reports and never for a decision.
 func Only(waits []wait.Wait, gates ...wait.Gate) []wait.Wait {

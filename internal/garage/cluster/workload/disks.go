@@ -26,7 +26,7 @@ import (
 )
 
 // gateDisks waits for the PVC of an added disk to be bound, unless it binds only once a Pod uses it.
-var gateDisks = wait.Gate{Name: "AddedDisksAvailable", Patience: wait.Startup}
+var gateDisks = wait.Gate{Name: "AddedDisksAvailable", Patience: wait.Startup, Refuses: true}
 
 // CorrectDisk is the remedy for an added disk that cannot be mounted.
 var CorrectDisk = wait.EditSpec("Correct the added path's volume, or mark the path readOnly to continue without it")

@@ -55,6 +55,9 @@ func PodLoss(cluster *v1beta1.NatsCluster, server observe.Server, verdict settle
 	return lost
 }
 
+// IsUnread reports whether the item stands for whatever a server stores, because the server has not reported that.
+func IsUnread(item loss.Item) bool { return item.Kind == "server" && item.Count == nil }
+
 // wholeIfEmpty names an empty stream itself. A single server has no meta group that would create the stream again.
 func wholeIfEmpty(stream loss.Item) loss.Item {
 	if stream.Count != nil && *stream.Count == 0 {

@@ -126,7 +126,7 @@ func previewRepair(r Report) (steps preview.Steps) {
 	}
 
 	steps.Note(preview.Blocked, wait.Describe(disruption.CheckStart(r.snapshot(), servers...)))
-	steps.Discard("the servers restart", disruption.TotalLoss(r.snapshot(), disruption.Gated, servers...))
+	previewLoss(&steps, "the servers restart", disruption.TotalLoss(r.snapshot(), disruption.Gated, servers...))
 	steps.Discard("a replica to keep was chosen", damage.ChosenLoss(r.Cluster))
 	return steps
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -19,7 +20,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
 
@@ -42,7 +42,7 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 		steps.Add(preview.Create, describeNewStorage(r.Cluster), plannedNames(r)...)
 	case len(r.Waiting) > 0:
 		steps.Note(preview.Unknown, "A certificate must be issued first. Mounting a new Secret restarts the servers.")
-		steps.Discard("the servers may restart", disruption.TotalLoss(snap, disruption.Gated))
+		previewLoss(&steps, "the servers may restart", disruption.TotalLoss(snap, disruption.Gated))
 		for _, waiting := range r.Waiting {
 			steps.Note(preview.Wait, waiting.Cause)
 		}
@@ -50,24 +50,20 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 		return preview.Only(preview.Replace, "The servers have never been ready and are created again.")
 	default:
 		steps.Add(preview.Create, "", slices.Concat(r.Workload.Create, r.Workload.Terminating)...)
-		steps.Note(preview.Wait, wait.Describe(r.Workload.Held))
+		steps.Gates(r.Workload.Held)
 		steps.Note(preview.Caution, describeKeptEmptyDirs(r))
-		return slices.Concat(steps, previewVolumes(r.Expansion), previewRollout(r), previewRemoval(r), previewRepair(r))
+		steps = slices.Concat(steps, previewVolumes(r.Expansion), previewRollout(r), previewRemoval(r), previewRepair(r))
+		previewSilence(&steps, r)
 	}
 	return steps
 }
 
 func previewBlocker(w wait.Wait) preview.Steps {
-	refusals := []string{
-		v1beta1.ReasonReferenceNotPermitted,
-		v1beta1.ReasonAccountInUse,
-		v1beta1.ReasonEncryptionKeyChanged,
+	if preview.Refuses(w) {
+		return preview.Only(preview.Blocked, wait.Describe(w))
 	}
-	if !w.Gate.NeedsUser() && !slices.Contains(refusals, w.Gate.Reason) {
-		// A missing object may be applied together with the cluster.
-		return preview.Only(preview.Unknown, wait.Describe(w))
-	}
-	return preview.Only(preview.Blocked, wait.Describe(w))
+	// The later steps have not run. For example, another controller may be about to create a missing object.
+	return preview.Only(preview.Unknown, wait.Describe(w))
 }
 
 // previewCredentials describes the changes that apply even to a blocked or suspended cluster.
@@ -79,22 +75,16 @@ func previewCredentials(r Report) (steps preview.Steps) {
 	steps.Add(preview.Update, "removed peers and ports are closed, even so", r.Narrowed...)
 	steps.Add(preview.Restart, "a changed login or certificate applies even so, and cannot be reloaded",
 		r.Credentials.Pending...)
-	for _, w := range r.Credentials.Waits {
-		if w.Gate.NeedsUser() {
-			steps.Note(preview.Blocked, wait.Describe(w))
-		}
-	}
+	steps.Gates(lists.Filter(r.Credentials.Waits, preview.Refuses)...)
 	return steps
 }
 
 // previewRetention describes the accounts that stay for their streams while the rest of the edit applies.
-func previewRetention(w wait.Wait) (steps preview.Steps) {
-	action := preview.Wait
-	if w.Gate.NeedsUser() {
-		action = preview.Blocked
+func previewRetention(w wait.Wait) preview.Steps {
+	if !w.Blocks() {
+		return nil
 	}
-	steps.Note(action, wait.Describe(w))
-	return steps
+	return previewBlocker(w)
 }
 
 func previewVolumes(volumes storage.Expansion) (steps preview.Steps) {
@@ -110,6 +100,7 @@ func previewVolumes(volumes storage.Expansion) (steps preview.Steps) {
 
 func previewRollout(r Report) (steps preview.Steps) {
 	steps.Add(preview.Reload, "no restart is needed"+newRefusals(r), r.Reload.Pending()...)
+	steps.Note(preview.Caution, describeConnectedClients(r))
 	steps.Add(preview.Reload, "the users or accounts change", r.Accounts.Pending...)
 	steps.Add(preview.Reload, "removed client CAs are no longer trusted", r.CAReload.Pending()...)
 	steps = append(steps, previewRetention(r.Accounts.Retention)...)
@@ -135,9 +126,6 @@ func previewRollout(r Report) (steps preview.Steps) {
 			reason = "the Pod template changes"
 		}
 		steps.Add(preview.Restart, reason+newRefusals(r), name)
-		if r.Rollout.Next == nil || r.Rollout.Next.Server != name { // the gates below cover the next server
-			steps.Note(preview.Wait, damage.CheckStop(snap, snap.Known().Get(name)).Cause)
-		}
 		forced := rollout.Force(snap, name).Given()
 		lost = append(lost, disruption.TotalLoss(snap, forced, name).Without(lost)...)
 		if !forced {
@@ -145,22 +133,75 @@ func previewRollout(r Report) (steps preview.Steps) {
 		}
 	}
 	steps.Note(preview.Blocked, wait.Describe(disruption.CheckStart(snap, gated...)))
-	steps.Discard("the servers restart", lost)
+	previewLoss(&steps, "the servers restart", lost)
 	steps.Note(preview.Caution, describeSmallExporter(r, r.plannedPod, false /* isWarning */))
 
 	if r.Rollout.Paused {
 		steps.Note(preview.Wait, "spec.rollout.paused is true")
 	}
-	for _, w := range r.Rollout.Gates {
+	previewRolloutGates(&steps, r)
+	return steps
+}
+
+// previewRolloutGates adds the gates of the rollout. The user need not act on one that another operation may open.
+func previewRolloutGates(steps *preview.Steps, r Report) {
+	yields := removalLeads(r) || r.snapshot().Repairing()
+	for _, w := range slices.Concat(r.Rollout.Gates, r.Rollout.Later) {
 		switch {
-		case rollout.IsUnschedulable(w), w.Gate == disruption.GateHarmless: // reported above
-		case w.Gate.NeedsUser() && !removalLeads(r) && !snap.Repairing():
-			steps.Note(preview.Blocked, wait.Describe(w))
+		case rollout.IsUnschedulable(w), w.Gate == disruption.GateHarmless: // previewRollout has them for all servers
+		case preview.Refuses(w) && !yields:
+			steps.Gates(w)
 		default:
-			steps.Note(preview.Wait, msgfmt.Because(w.Gate.Name, wait.Describe(w)))
+			steps.Once(preview.Wait, msgfmt.Because(w.Gate.Name, wait.Describe(w)))
 		}
 	}
-	return steps
+}
+
+// previewLoss adds what a restart discards. The streams of a server that does not report them are only at risk.
+func previewLoss(steps *preview.Steps, cause string, lost loss.Loss) {
+	unread := lists.Filter(lost, disruption.IsUnread)
+	steps.Discard(cause, lost.Without(unread))
+	if len(unread) > 0 {
+		*steps = append(*steps, preview.Step{
+			Action:  preview.Unknown,
+			Targets: unread.Names(),
+			Reason:  "the streams were not reported, so it is unknown whether a restart would discard any",
+			AtRisk:  unread,
+		})
+	}
+}
+
+// previewSilence adds the servers without whose answer the gates of the steps cannot be evaluated. A restart needs no
+// answer from a stopped server, which it may repair. A removal needs the placement of all streams.
+func previewSilence(steps *preview.Steps, r Report) {
+	removes := steps.Has(preview.Drain, preview.Replace)
+	if steps.Has(preview.Unknown) || (!removes && !steps.Has(preview.Restart, preview.Remove)) {
+		return
+	}
+
+	for _, server := range r.snapshot().Known().Existing() {
+		_, answers := r.Settled.Servers[server.Name]
+		isRequested := r.Removal != nil && observe.FindRemoval(r.Removal.Journal, server.Name) != nil
+		isNeeded := !server.Stopped() || (removes && !isRequested && !server.NeverStarted())
+		if isNeeded && !answers {
+			steps.Add(preview.Unknown, "no answer, so it is unknown whether the operator would allow the change", server.Name)
+		}
+	}
+
+	if r.Removal != nil && r.Removal.Wait.Gate == removal.GateConnected {
+		steps.Note(preview.Unknown, "The checks of a removal need a connection as the system user.")
+	}
+}
+
+// describeConnectedClients returns what a reload leaves unchanged for the clients that are connected, or "".
+func describeConnectedClients(r Report) string {
+	for _, name := range r.Reload.Pending() {
+		wanted, planned := r.Rendered.Server(name)
+		if current := r.snapshot().Known().Get(name).ConfigMap; planned && current != nil {
+			return render.DescribePayloadChange(current, wanted.ConfigMap)
+		}
+	}
+	return ""
 }
 
 // previewUnschedulable describes a restart that does not happen. It needs no edit if the server is replaced or the

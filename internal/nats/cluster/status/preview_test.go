@@ -95,3 +95,24 @@ func TestPreviewIsBlockedByAGateThatOnlyTheUserCanOpen(t *testing.T) {
 		}
 	}
 }
+
+func TestPreviewOfARestartIsUnknownWithoutAnAnswer(t *testing.T) {
+	g := gomega.NewWithT(t)
+	cluster := &v1beta1.NatsCluster{}
+	cluster.Name = "q"
+	cluster.Spec.Replicas = 1
+	cluster.Spec.JetStream = &v1beta1.JetStream{Ephemeral: new(true)}
+	pod := &corev1.Pod{}
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: observe.Container}}
+	r := Report{
+		Cluster: cluster, Rendered: &render.Output{}, Rollout: &rollout.Plan{}, Restarts: map[string]string{"q-0": ""},
+		Servers: fact.Known(observe.Servers{{Name: "q-0", StatefulSet: &appsv1.StatefulSet{}, Pod: pod}}),
+	}
+	g.Expect(Preview(r, false).Has(preview.Unknown, preview.Discard)).To(gomega.BeFalse(), "the server is stopped")
+
+	pod.Status.ContainerStatuses[0].State.Running = &corev1.ContainerStateRunning{}
+	steps := Preview(r, false)
+	g.Expect(steps.Has(preview.Unknown)).To(gomega.BeTrue())
+	g.Expect(steps.Has(preview.Discard)).To(gomega.BeFalse())
+	g.Expect(steps.AtRisk().Names()).To(gomega.ConsistOf("q-0"))
+}

@@ -17,6 +17,7 @@ var (
 		Name:     "ReferencePermitted",
 		Patience: wait.Brief,
 		Reason:   v1beta1.ReasonReferenceNotPermitted,
+		Refuses:  true,
 	}
 	// GateFound waits for an object that spec.auth or spec.leafRemotes names to exist.
 	GateFound = wait.Gate{Name: "ReferenceFound", Patience: wait.Brief, Reason: v1beta1.ReasonReferenceNotFound}

@@ -18,6 +18,7 @@ package outofservice
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
@@ -34,6 +35,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/transaction"
@@ -153,17 +155,16 @@ func Preview(snap observe.Snapshot) (steps preview.Steps) {
 		return steps
 	}
 
-	closed := in.closedGates()
+	// The wait for the member's return is the goal of the request.
+	closed := lists.Filter(in.closedGates(), func(w wait.Wait) bool { return w.Gate != gateReturned })
 	switch {
-	case wait.Has(closed, gateMember) || wait.Has(closed, gateQuorum):
-		steps.Note(preview.Blocked, wait.Describe(closed...))
+	case slices.ContainsFunc(closed, preview.Refuses):
+		steps.Gates(closed...)
 	case in.State == Stopped || in.State == Stopping:
 		steps.Add(preview.Caution, "no other member restarts or drains while it is out of service", in.Member)
 	default:
 		steps.Add(preview.Stop, "it keeps its role, and stays stopped until the annotation is removed", in.Member)
-		for _, w := range closed {
-			steps.Note(preview.Wait, w.Cause)
-		}
+		steps.Gates(closed...)
 	}
 	return steps
 }

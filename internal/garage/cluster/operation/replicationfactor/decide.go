@@ -217,8 +217,7 @@ func (d *decision) validate() {
 		d.enter(v1beta2.FactorValidating)
 	}
 
-	closed := wait.Check(d.Input, slices.Concat(specChecks, liveChecks)...)
-	d.setGates(closed...)
+	d.setGates(d.closedGates()...)
 	if d.isBlocked() {
 		return
 	}

@@ -62,6 +62,11 @@ var liveChecks = []func(Input) wait.Wait{
 	func(in Input) wait.Wait { return in.orUnknown(in.Unsynced) },
 }
 
+// closedGates returns what keeps a requested migration from starting.
+func (in Input) closedGates() []wait.Wait {
+	return wait.Check(in, slices.Concat(specChecks, liveChecks)...)
+}
+
 // restoreFactor returns the remedy of withdrawing the request. New nodes that stay would then join with the old factor.
 func (in Input) restoreFactor() wait.Remedy {
 	if len(in.Layout.Deferred) > 0 || len(in.missingNodes()) > 0 {

@@ -3,12 +3,13 @@ package replicationfactor
 import (
 	"context"
 	"fmt"
-	"slices"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -26,16 +27,19 @@ func Preview(ctx context.Context, env step.Env, snap observe.Snapshot, layoutPla
 	lost, consent := Discards(snap.Cluster, from, to)
 	steps.Discard(consent, lost)
 
+	// Only the operator can try the task Pods, and follow the blocks over several observations.
 	const anyImage = "operator" // a preview may not know the operator's image
-	in := Input{Snapshot: snap, Layout: layoutPlan, Image: anyImage, Contents: readContents(ctx, env, snap)}
-	checks := append(slices.Clip(specChecks),
-		Input.checkNoForeignNodes, Input.checkZones, Input.checkMinHealthy, Input.checkFreeSpace)
-	for _, closed := range wait.Check(in, checks...) {
-		if closed.Gate.NeedsUser() {
-			steps.Note(preview.Blocked, wait.Describe(closed))
-		} else {
-			steps.Note(preview.Wait, closed.Cause)
-		}
+	in := Input{
+		Snapshot:  snap,
+		Layout:    layoutPlan,
+		Image:     anyImage,
+		Contents:  readContents(ctx, env, snap),
+		Unhealthy: fact.Known(health.WhyUnhealthy(health.Members(snap))),
+		Unsynced:  fact.Known(wait.Wait{}),
 	}
+	if len(wait.Check(in, specChecks...)) == 0 {
+		in.PVCProblems = pvcProblems(ctx, env.Live, snap)
+	}
+	steps.Gates(in.closedGates()...)
 	return steps
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -35,9 +37,10 @@ func TestPreview(t *testing.T) {
 	} {
 		in := inputIn(v1beta2.FactorValidating, c.change)
 
-		steps := Preview(t.Context(), step.Env{}, in.Snapshot, in.Layout)
+		steps := Preview(t.Context(), step.Env{Live: fake.NewFakeClient()}, in.Snapshot, in.Layout)
 
 		got := lists.Map(steps, func(s preview.Step) preview.Action { return s.Action })
+		got = slices.DeleteFunc(got, func(action preview.Action) bool { return action == preview.Wait })
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, steps, c.want)
 		}

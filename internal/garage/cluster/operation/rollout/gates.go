@@ -15,7 +15,7 @@ var (
 	// GatePVCs waits for the user to resolve a volume that would not outlive its Pod.
 	GatePVCs = wait.Gate{Name: "PVCsRetained"}
 	// GatePVCsFound waits for the operator to find every PVC of a node before it replaces the Pod.
-	GatePVCsFound = wait.Gate{Name: "PVCsFound", Patience: wait.Brief}
+	GatePVCsFound = wait.Gate{Name: "PVCsFound", Patience: wait.Brief, Refuses: true}
 	// GateLimits waits for memory and database limits that fit the node.
 	GateLimits = wait.Gate{Name: "LimitsFit"}
 	// GatePods waits for the Pods of all nodes to be ready.

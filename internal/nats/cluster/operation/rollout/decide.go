@@ -28,6 +28,8 @@ type Plan struct {
 	Next *Step
 	// Gates lists the closed gates in reporting order.
 	Gates []wait.Wait
+	// Later has the gates that are closed now for the restarts after Next. Only a dry run sets it.
+	Later []wait.Wait
 	// AwaitsRemoval is true if Next is a restart that only the removal in progress blocks, and that keeps the server's
 	// storage.
 	AwaitsRemoval bool

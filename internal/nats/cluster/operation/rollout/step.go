@@ -69,6 +69,7 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot, changes reload.Pl
 	plan := Decide(in, metav1.NewTime(a.Clock.Now()))
 	result := Result{Plan: &plan, Restarts: in.pendingRestarts(), Unschedulable: in.Unschedulable}
 	if a.DryRun {
+		plan.Later = laterGates(in, plan.Next)
 		return result, outcome.Continue()
 	}
 	if err := a.fence(ctx, cluster, plan.Fence); err != nil {
