@@ -34,6 +34,11 @@ import (
 // startGarage creates the GarageCluster garage and returns its manifest.
 func (f *fixture) startGarage(replicas, factor int) string {
 	realgarage.NeedsTestBuild(f.TB) // the fast clock matches its delays
+	return f.startAnyGarage(replicas, factor)
+}
+
+// startAnyGarage is startGarage for a test that moves no blocks, and so runs on any build of Garage.
+func (f *fixture) startAnyGarage(replicas, factor int) string {
 	text := f.startGarageOperator(replicas, factor)
 	f.Expect(f.plan(text, "Create")[0].Targets).To(gomega.HaveLen(replicas))
 	f.Must(f.apply(text))
