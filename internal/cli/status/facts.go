@@ -51,16 +51,8 @@ func bucketFacts(object unstructured.Unstructured) []Fact {
 	return []Fact{
 		{Name: "Objects", Value: withLimit(ptr.Deref(usage.ObjectCount, 0), ptr.Deref(usage.ObjectLimit, 0), number)},
 		{Name: "Size", Value: withLimit(ptr.Deref(usage.SizeBytes, 0), ptr.Deref(usage.SizeLimit, 0), msgfmt.Size)},
-		{Name: "Keys", Value: msgfmt.Names(lists.Map(bucket.Status.Keys, describeKey))},
 		{Name: "Website", Value: bucket.Status.WebsiteURL},
 	}
-}
-
-func describeKey(key garagev1beta1.BucketKey) string {
-	if key.Name == "" {
-		return key.KeyID
-	}
-	return key.Name
 }
 
 // limitedStream has the fields that the JetStream kinds share.

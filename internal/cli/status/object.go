@@ -16,6 +16,8 @@ import (
 	backupv1alpha1 "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/api/common"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/access"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
@@ -39,6 +41,11 @@ type Object struct {
 	Origins    []string           `json:"origins,omitempty"`
 	Waits      common.Waits       `json:"waits,omitempty"`
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// Access and Backlog are set by addLive, for the kinds that have them.
+	Access  *access.Report `json:"access,omitempty"`
+	Backlog *Backlog       `json:"backlog,omitempty"`
+
+	source unstructured.Unstructured
 }
 
 // ObjectKind returns the kind that TYPE/NAME selects, and whether that is one of Holdfast's other than a cluster.
@@ -58,7 +65,10 @@ func ReadObjects(ctx context.Context, s *kube.Session, kind schema.GroupVersionK
 	if err != nil {
 		return report, err
 	}
-	if len(objects) == 0 {
+	if len(objects) == 0 && kind.Kind == natsauth.KindNatsUser {
+		report.Objects = readStaticUsers(ctx, s, name)
+	}
+	if len(objects)+len(report.Objects) == 0 {
 		return report, fmt.Errorf("%s %q not found in %s", kind.Kind, name, Scope(s.Namespace))
 	}
 
@@ -78,6 +88,9 @@ func ReadObjects(ctx context.Context, s *kube.Session, kind schema.GroupVersionK
 			return report, err
 		}
 		report.Schedules = append(report.Schedules, describeSchedule(&schedule))
+	}
+	if len(objects) > 0 {
+		report.addLive(ctx, s)
 	}
 	return report, nil
 }
@@ -100,6 +113,7 @@ func describeObject(object unstructured.Unstructured, trusted accountSet) Object
 		Origins:    origins([]unstructured.Unstructured{object}),
 		Waits:      status.Waits,
 		Conditions: status.Conditions,
+		source:     object,
 	}
 }
 
@@ -145,6 +159,7 @@ func (o *Object) print(p *view.Printer) {
 	for _, fact := range o.Facts {
 		p.Field(view.Plain, fact.Name, fact.Value)
 	}
+	o.Backlog.print(p)
 	for _, origin := range o.Origins {
 		p.Field(view.Plain, "Replicates", origin)
 	}

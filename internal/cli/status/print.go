@@ -31,6 +31,7 @@ func (r *Report) Print(p *view.Printer) {
 	}
 	for _, object := range r.Objects {
 		object.print(p)
+		object.Access.Print(p)
 	}
 
 	for _, schedule := range r.Schedules {

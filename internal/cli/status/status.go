@@ -1,5 +1,5 @@
-// Package status summarizes clusters from their Kubernetes objects. It does not contact the servers, so it needs only
-// read access and works while they are down.
+// Package status summarizes clusters from their Kubernetes objects. That needs only read access, and works while
+// the servers are down. Only the access lists and the backlog of a single resource come from the servers.
 package status
 
 import (

@@ -45,7 +45,8 @@ func (g *garageCluster) addUndeclared(
 	for _, key := range keys {
 		found := describeKey(key, own)
 		namespaces = append(namespaces, found.Namespace)
-		if found.Namespace != "" && catalog.Sees[v1beta1.GarageKey](ctx, g.Catalog, found.Namespace) && g.record(found) {
+		if !g.known[key.ID] && found.Namespace != "" && catalog.Sees[v1beta1.GarageKey](ctx, g.Catalog, found.Namespace) {
+			g.record(found)
 			g.row(found.Namespace).Keys.Used++
 		}
 	}
@@ -56,25 +57,20 @@ func (g *garageCluster) addUndeclared(
 			continue
 		}
 		found := describeBucket(bucket, own, namespaces)
-		isCertain := marker.OfBucket(bucket).IsZero() || catalog.Sees[v1beta1.GarageBucket](ctx, g.Catalog, found.Namespace)
-		if isCertain && g.record(found) {
+		if marker.OfBucket(bucket).IsZero() || catalog.Sees[v1beta1.GarageBucket](ctx, g.Catalog, found.Namespace) {
+			g.record(found)
 			g.row(found.Namespace).add(bucket)
 		}
 	}
 }
 
-// record adds a bucket or key to the report unless it is known, and reports whether it was new.
-func (g *garageCluster) record(found Undeclared) bool {
-	if g.known[found.ID] {
-		return false
-	}
-
+// record adds a bucket or key to the report, if the user has asked for its namespace.
+func (g *garageCluster) record(found Undeclared) {
 	g.known[found.ID] = true
 	found.Cluster = g.key.String()
 	if g.selects(found.Namespace, g.key.Namespace) {
 		g.report.Undeclared = append(g.report.Undeclared, found)
 	}
-	return true
 }
 
 // describeKey leaves the namespace empty unless a GarageKey of this installation has had the key.
