@@ -14,6 +14,7 @@ import (
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
+	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
 	"github.com/holdfast-dev/holdfast/internal/cli/access"
@@ -179,6 +180,12 @@ func TestAccessAndUsageOfStaticAccounts(t *testing.T) {
 	f.expect("usage -A", cli.ExitUnknown, "last sync", "Cannot query NatsCluster")
 	f.expect("status natsconsumer/worker", 0, "Backlog Unknown.")
 	f.expect("status natsstream/orders", 0, "static user "+f.Namespace+" admin", "The subjects are those of the spec")
+	f.unreachable.Store(false)
+
+	// The servers keep a removed account for its streams, and admit none of its users.
+	f.Patch(f.Object("NatsCluster", "demo"), `{"spec": {"staticAuth": {"accounts": [{"name": "other"}]}}}`)
+	f.await("status natsstream/orders", 0, "are unknown")
+	f.expect("usage -A", 0, "shop (removed) "+cluster+" 7 ")
 }
 
 func TestAccessAndUsageOfJWTAccounts(t *testing.T) {
@@ -249,4 +256,25 @@ func TestAccessAndUsageOfJWTAccounts(t *testing.T) {
 
 	// Without Secrets and port forwarding, the resources still have the signed permissions.
 	f.Expect(f.asTeam(f.Namespace).allowed("natsstream/orders")).To(gomega.Equal(f.allowed("natsstream/orders")))
+	n.leave(team)
+}
+
+// leave lets a team store a message in its account idle, and then removes its grant and its resources.
+func (n *natsTeams) leave(team *env.Fixture) {
+	team.Create("NatsUser", "app", "accountRef: {kind: NatsAccount, name: idle}")
+	team.Await("NatsUser", "app", "Ready", "Signed")
+	conn, err := nats.Connect(n.url(),
+		nats.UserCredentialBytes(env.Get(team, "app-creds", &corev1.Secret{}).Data["user.creds"]))
+	n.Must(err)
+	n.ok(conn.Request("$JS.API.STREAM.CREATE.LEFT", []byte(`{"name": "LEFT"}`), time.Minute))
+	n.ok(conn.Request("LEFT", nil, time.Minute))
+	conn.Close()
+
+	n.Delete("NatsReferenceGrant", "team")
+	n.Eventually(func() any { return env.Get(n, "demo", &natsauth.NatsOperator{}).Status.DeletedAccounts }).
+		ShouldNot(gomega.BeEmpty())
+	team.Delete("NatsUser", "app")
+	team.Delete("NatsAccount", "idle")
+	team.AwaitGone("NatsAccount", "idle")
+	n.expect("usage -n "+team.Namespace, 0, "(removed) "+team.Namespace, "stream LEFT "+team.Namespace)
 }
