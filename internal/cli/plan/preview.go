@@ -193,6 +193,7 @@ func (p Planner) previewNATS(
 
 	r.Namespace = operator.Namespace
 	r.AllowGatewayWithoutTLS = flags["allow-gateway-without-tls"] == "true"
+	r.AutomaticRecovery = flags["automatic-recovery"] == "true"
 	r.StoreCheckImage = flags["store-check-image"]
 	r.Mesh = render.Mesh(flags["service-mesh"])
 	r.ScrubImage = flags["scrub-image"]
@@ -223,6 +224,7 @@ func (p Planner) previewGarage(
 	}
 
 	r.DefaultImage = operator.Flags["default-garage-image"]
+	r.AutomaticRecovery = operator.Flags["automatic-recovery"] == "true"
 	r.ScanImage = operator.Flags["operator-image"]
 	if operator.Flags["node-local-pools"] != "true" {
 		r.Pools = nil

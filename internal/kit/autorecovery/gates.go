@@ -53,6 +53,14 @@ type candidate struct {
 	actions []common.RecoveryRecord
 }
 
+// CheckInstalled blocks if the spec enables automatic recovery, and the operator is not permitted to carry it out.
+func CheckInstalled(spec common.AutomaticRecoverySpec, permitted bool) wait.Wait {
+	if !spec.Enabled {
+		return wait.Wait{}
+	}
+	return checkPermitted(Input{Permitted: permitted})
+}
+
 func checkPermitted(in Input) wait.Wait {
 	return GatePermitted.
 		If(!in.Permitted, "spec.automaticRecovery has no effect, because the operator was installed without it").

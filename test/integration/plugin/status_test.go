@@ -179,7 +179,8 @@ func TestPlanAndStatusPrintAllMissingGrantsAtOnce(t *testing.T) {
 
 func TestPlanNamesSettingsWithoutEffect(t *testing.T) {
 	f := newFixture(t)
-	f.install("holdfast-nats", "cluster.image.repository=a,auth.image.repository=a,jetstream.image.repository=a")
+	f.install("holdfast-nats", "cluster.image.repository=a,auth.image.repository=a,jetstream.image.repository=a,"+
+		"automaticRecovery.enabled=true")
 	f.install("holdfast-garage", "controller.image.repository=a")
 	plan := func(kind, spec string) string {
 		return f.expect("plan -f "+f.file(manifest(kind, "demo", spec)), 0).String()

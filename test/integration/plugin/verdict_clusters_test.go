@@ -72,6 +72,7 @@ var garageEdits = clusterEdits{
 		"layoutManagement: {minNodesHealthy: 9}",
 		"layoutManagement: {minNodesHealthy: 1}",
 		"admin: {bindPort: 3900}",
+		"automaticRecovery: {enabled: true}",
 		"database: {engine: sqlite}",
 		"replication: {factor: 2}",
 		"replication: {factor: 7}",

@@ -35,6 +35,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/reclaim"
+	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -127,6 +128,7 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 		commands.Preview(ctx, snap, layoutInput),
 		lostnode.Preview(lostnode.Input{Snapshot: snap, Layout: layoutPlan, Now: env.Clock.Now()}),
 	)
+	steps.Gates(autorecovery.CheckInstalled(snap.Cluster.Spec.AutomaticRecovery, env.AutomaticRecovery))
 	previewMembers(&steps, snap)
 	workload.PreviewDisks(&steps, snap)
 	previewRoles(&steps, snap, layoutInput)

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
@@ -18,5 +19,9 @@ func (r *Reconciler) Preview(ctx context.Context, cluster *v1beta1.NatsCluster) 
 
 	out := state.run(ctx)
 	out = state.explain(out)
-	return status.Preview(state.report, out.Kind() == outcome.KindFailed)
+	steps := status.Preview(state.report, out.Kind() == outcome.KindFailed)
+	if !cluster.Spec.Maintenance.IsSuspended() {
+		steps.Gates(autorecovery.CheckInstalled(cluster.Spec.AutomaticRecovery.AutomaticRecoverySpec, r.AutomaticRecovery))
+	}
+	return steps
 }

@@ -24,8 +24,6 @@ func Preview(ctx context.Context, env step.Env, snap observe.Snapshot, layoutPla
 	to := render.DesiredFactor(snap.Cluster)
 	steps.Note(preview.Migrate, fmt.Sprintf(
 		"Changing the replication factor from %d to %d stops all nodes, so S3 is unavailable.", from, to))
-	lost, consent := Discards(snap.Cluster, from, to)
-	steps.Discard(consent, lost)
 
 	// Only the operator can try the task Pods, and follow the blocks over several observations.
 	const anyImage = "operator" // a preview may not know the operator's image
@@ -41,5 +39,10 @@ func Preview(ctx context.Context, env step.Env, snap observe.Snapshot, layoutPla
 		in.PVCProblems = pvcProblems(ctx, env.Live, snap)
 	}
 	steps.Gates(in.closedGates()...)
+
+	if !steps.Has(preview.Blocked) {
+		lost, consent := Discards(snap.Cluster, from, to)
+		steps.Discard(consent, lost)
+	}
 	return steps
 }

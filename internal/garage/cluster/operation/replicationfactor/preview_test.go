@@ -46,3 +46,16 @@ func TestPreview(t *testing.T) {
 		}
 	}
 }
+
+func TestPreviewHasNoLossThatTheOperatorWouldBlock(t *testing.T) {
+	for annotation, want := range map[string]bool{"factor=2": true, "": false} {
+		in := inputIn(v1beta2.FactorValidating, specFactor(2), request(annotation))
+		in.Cluster.Status.ReplicationFactor = 3
+
+		steps := Preview(t.Context(), step.Env{Live: fake.NewFakeClient()}, in.Snapshot, in.Layout)
+
+		if steps.Has(preview.Discard) != want {
+			t.Errorf("with %q: got %v, want a loss: %t", annotation, steps, want)
+		}
+	}
+}
