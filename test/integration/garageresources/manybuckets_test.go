@@ -12,6 +12,7 @@ import (
 
 	"github.com/onsi/gomega"
 	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -84,4 +85,44 @@ func TestKeyReportsARequestThatOutlastsItsReconcile(t *testing.T) {
 	f.apply(keyKind, "app", "")
 
 	f.await(keyKind, "app", v1beta1.ReasonReconcileFailed)
+}
+
+// There are more objects than workers, so some wait for their deletion.
+func TestManyBucketsAndKeysCostAFewRequestsEach(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	const count = 24
+	f := newFixture(t, 0)
+	calls := &adminCalls{counts: map[string]int{}}
+	f.startOperator(nil, calls)
+	f.startServer()
+	name := func(i int) string { return fmt.Sprint("app-", i) }
+	for i := range count {
+		f.apply(bucketKind, name(i), "deletionPolicy: Delete")
+		f.apply(keyKind, name(i), "bucketPermissions: [{bucketRef: {name: %s}, read: true}]", name(i))
+	}
+	awaitKeys := func(bucket string, want int) {
+		f.Eventually(func() []v1beta1.BucketKey { return f.bucket(bucket).Keys }).Should(gomega.HaveLen(want))
+	}
+	for i := range count {
+		awaitKeys(name(i), 1)
+	}
+
+	reads := calls.count("GetBucketInfo")
+	f.Expect(reads).To(gomega.BeNumerically("<", count/2), "a grant's reply updates the bucket")
+	updates := calls.count("UpdateKey")
+	f.Must(f.Client.DeleteAllOf(t.Context(), &v1beta1.GarageKey{}, client.InNamespace(f.Namespace)))
+	for i := range count {
+		f.AwaitGone(keyKind, name(i))
+		awaitKeys(name(i), 0)
+	}
+	f.Expect(calls.count("UpdateKey")-updates).To(gomega.Equal(count), "each key is expired once")
+	f.Expect(calls.count("GetBucketInfo")).To(gomega.Equal(reads), "a deleted key leaves its buckets without a read")
+
+	f.Must(f.Client.DeleteAllOf(t.Context(), &v1beta1.GarageBucket{}, client.InNamespace(f.Namespace)))
+	for i := range count {
+		f.AwaitGone(bucketKind, name(i))
+	}
+	f.Expect(f.admin.ListBucketIDs(t.Context())).To(gomega.BeEmpty())
 }

@@ -310,7 +310,12 @@ func (s *syncer) observeHeld(ctx context.Context) (bool, error) {
 // readMarkers returns the bucket that the GarageBucket may hold. It tries the list of buckets and then the single
 // bucket, because tenants can make either reply too large to read.
 func (s *syncer) readMarkers(ctx context.Context) (adminapi.Bucket, error) {
-	all, err := s.Inventory.Buckets(ctx, s.Garage, s.Started)
+	after := s.MarkersAfter()
+	if s.bucket.Spec.DeleteContents { // without it, Garage refuses to delete a bucket that has objects
+		after = s.Started
+	}
+
+	all, err := s.Inventory.Buckets(ctx, s.Garage, after)
 	id := cmp.Or(s.bucket.Status.BucketID, s.bucket.Spec.BucketID, marker.FindBucket(all, s.Identity(), s.alias()))
 	if listed, found := lists.Lookup(all, func(bucket adminapi.Bucket) bool { return bucket.ID == id }); found {
 		return listed, nil

@@ -34,10 +34,14 @@ func (s *syncer) read(ctx context.Context, id string) (err error) {
 	return err
 }
 
-// agrees reports whether two reports about a bucket differ only in its usage.
+// agrees reports whether two reports about a bucket differ only in its usage, or in the markers of its keys.
 func agrees(known, listed adminapi.Bucket) bool {
 	settings := func(b adminapi.Bucket) []any {
-		return []any{b.GlobalAliases, b.Website, b.Quotas, b.Lifecycle, b.CORS, b.Keys, b.Markers}
+		keys := slices.Clone(b.Keys)
+		for i := range keys {
+			keys[i].Name, _ = marker.SplitKey(keys[i].Name)
+		}
+		return []any{b.GlobalAliases, b.Website, b.Quotas, b.Lifecycle, b.CORS, keys, b.Markers}
 	}
 	return equality.Semantic.DeepEqual(settings(known), settings(listed))
 }

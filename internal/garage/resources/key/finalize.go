@@ -171,7 +171,7 @@ func (e editor) abandon(ctx context.Context, holder, cause string) error {
 // expire ends all access of a key with one write, however many buckets it has. The result is zero if there is nothing
 // to delete: the key is missing, or stays because its buckets cannot be listed.
 func (e editor) expire(ctx context.Context, id string) (adminapi.Key, error) {
-	key, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: policy.LongAgo})
+	key, err := e.setExpiry(ctx, id, policy.LongAgo)
 	if adminapi.IsTooLarge(err) {
 		e.Events.Warning(e.key, nil, "KeyNotDeleted", "Delete", "Key "+id+" is expired but stays in Garage, because "+
 			"it has too many buckets to list. They may have no other name")
@@ -191,7 +191,11 @@ func (e editor) deleteKey(ctx context.Context, key adminapi.Key, successor polic
 	}
 
 	for _, bucket := range key.Buckets {
-		e.Buckets.Forget(e.Target, bucket.ID)
+		withoutKey := func(known adminapi.Bucket) adminapi.Bucket { return withKeyOf(known, adminapi.Bucket{}, key.ID) }
+		mayBeRenamed := len(bucket.LocalAliases) > 0
+		if mayBeRenamed || !e.Buckets.Amend(e.Target, bucket.ID, withoutKey) {
+			e.Buckets.Forget(e.Target, bucket.ID)
+		}
 	}
 	return nil
 }

@@ -86,7 +86,7 @@ func (e editor) lookUpKey(ctx context.Context, id string, after time.Time) (admi
 // confirmHeld returns a Problem if another resource has taken the key. If the resource may not touch the key any more,
 // it records that the key stays valid.
 func (e editor) confirmHeld(ctx context.Context) error {
-	key, err := e.lookUpKey(ctx, e.key.Status.AccessKeyID, e.Started)
+	key, err := e.lookUpKey(ctx, e.key.Status.AccessKeyID, e.MarkersAfter())
 	if adminapi.IgnoreTooLarge(err) == nil {
 		_, err = e.verdict(ctx, key)
 	}

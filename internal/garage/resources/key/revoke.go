@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
@@ -129,8 +130,7 @@ func (e editor) endValidity(ctx context.Context) (failed error) {
 		if err := e.confirmHeld(ctx); err != nil {
 			return err
 		}
-		e.Keys.Forget(e.Target, id)
-		_, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: at})
+		_, err := e.setExpiry(ctx, id, at)
 		failed = cmp.Or(failed, ignoreMissingOrTooLarge(err))
 		if failed == nil && id == e.key.Status.AccessKeyID && e.key.DeletionTimestamp == nil {
 			e.key.Status.ExpiresAt = managed.Timestamp(at)
@@ -138,6 +138,35 @@ func (e editor) endValidity(ctx context.Context) (failed error) {
 		}
 	}
 	return failed
+}
+
+// setExpiry sets a key's expiry, and returns the key. A deletion that has to wait for its turn expires the key first.
+// The reply then serves the rest of that deletion, unless the key names a bucket or could create one.
+func (e editor) setExpiry(ctx context.Context, id string, at time.Time) (adminapi.Key, error) {
+	isDeleted := e.key.DeletionTimestamp != nil
+	version := e.Version("expired")
+	earlier, found := e.Keys.Get(e.Target, id, version, !managed.TrustSurvey)
+	if isDeleted && found && earlier.Expiration.Equal(at) && e.isUnchanged(ctx, earlier) {
+		return earlier, nil
+	}
+
+	e.Keys.Forget(e.Target, id)
+	started := time.Now()
+	key, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: at})
+	hasAliases := slices.ContainsFunc(key.Buckets, func(b adminapi.KeyBucket) bool { return len(b.LocalAliases) > 0 })
+	if err == nil && isDeleted && !hasAliases && !key.Permissions.CreateBucket {
+		e.Keys.Put(e.Target, id, version, key, started)
+	}
+	return key, err
+}
+
+// isUnchanged reports whether the cached key is as new as a list of the markers must be, or such a list has its expiry.
+func (e editor) isUnchanged(ctx context.Context, cached adminapi.Key) bool {
+	if e.Keys.StoredAt(e.Target, cached.ID).After(e.MarkersAfter()) {
+		return true
+	}
+	listed, err := e.lookUpKey(ctx, cached.ID, e.MarkersAfter())
+	return err == nil && listed.Expiration.Equal(cached.Expiration)
 }
 
 // shortenValidity applies a spec.expiresAt that is earlier than the key's expiry, before any step that can be blocked.
@@ -293,8 +322,25 @@ func (e editor) change(
 		return bucket, adminapi.IgnoreTooLarge(err)
 	}
 
-	e.Buckets.Put(e.Target, entry.BucketID, managed.KeepVersion, bucket, started)
+	isAmended := e.Buckets.Amend(e.Target, entry.BucketID, func(known adminapi.Bucket) adminapi.Bucket {
+		return withKeyOf(known, bucket, keyID)
+	})
+	if !isAmended {
+		e.Buckets.Put(e.Target, entry.BucketID, managed.KeepVersion, bucket, started)
+	}
 	return bucket, nil
+}
+
+// withKeyOf returns the known bucket with what a reply says about one key, and with the reply's markers if it has any.
+// The replies about different keys can therefore be applied in any order.
+func withKeyOf(known, reply adminapi.Bucket, keyID string) adminapi.Bucket {
+	isKey := func(key adminapi.BucketKey) bool { return key.ID == keyID }
+	known.Keys = append(slices.DeleteFunc(slices.Clone(known.Keys), isKey), lists.Filter(reply.Keys, isKey)...)
+	slices.SortFunc(known.Keys, func(a, b adminapi.BucketKey) int { return cmp.Compare(a.ID, b.ID) })
+	if len(reply.Markers) > 0 {
+		known.Markers = reply.Markers
+	}
+	return known
 }
 
 func accessOf(key adminapi.Key) policy.Access {

@@ -2,6 +2,7 @@ package managed
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -24,6 +25,29 @@ func (s *Session) Holder() string { return marker.Holder(s.object) }
 
 // IsTenant reports whether the object is outside the GarageCluster's namespace, which has access to the admin token.
 func (s *Session) IsTenant() bool { return s.object.GetNamespace() != s.Target.Cluster.Namespace }
+
+// sharedListAge is how long the deletions of many objects share one list of the markers. A revocation trusts its own
+// list for as long.
+const sharedListAge = 3 * time.Second
+
+// noteDeletion records when this process first saw that the object is being deleted.
+func (s *Session) noteDeletion() {
+	if _, isKnown := s.Inventory.deleting.Get(s.object.GetUID()); !isKnown {
+		s.Inventory.deleting.Set(s.object.GetUID(), s.Started, listingLifetime)
+	}
+}
+
+// MarkersAfter returns the time after which a list must have been requested to show who holds the object's bucket or
+// key. That is the start of the reconcile, except that objects which are deleted together share a list that is newer
+// than their deletion. Each would otherwise list all the others.
+func (s *Session) MarkersAfter() time.Time {
+	noticed, isDeleted := s.Inventory.deleting.Get(s.object.GetUID())
+	if !isDeleted {
+		return s.Started
+	}
+	limits := []time.Time{noticed.(time.Time), s.Started.Add(-sharedListAge), s.Inventory.LastMarked(s.Identity())}
+	return slices.MaxFunc(limits, time.Time.Compare)
+}
 
 // ReadMarker returns the current marker of a bucket.
 func (s *Session) ReadMarker(ctx context.Context, id string) (marker.Bucket, error) {

@@ -43,16 +43,19 @@ type Inventory struct {
 	held *utilcache.Expiring
 	// deleted has the results of LastDeleted, by UID.
 	deleted *utilcache.Expiring
-	locked  sync.Map
+	// deleting has the time of the first reconcile of each deletion, by UID.
+	deleting *utilcache.Expiring
+	locked   sync.Map
 }
 
 // NewInventory returns an empty Inventory.
 func NewInventory() *Inventory {
 	return &Inventory{
-		members: utilcache.NewExpiring(),
-		marked:  utilcache.NewExpiring(),
-		held:    utilcache.NewExpiring(),
-		deleted: utilcache.NewExpiring(),
+		members:  utilcache.NewExpiring(),
+		marked:   utilcache.NewExpiring(),
+		held:     utilcache.NewExpiring(),
+		deleted:  utilcache.NewExpiring(),
+		deleting: utilcache.NewExpiring(),
 	}
 }
 

@@ -52,9 +52,16 @@ type observation[V any] struct {
 	// stored is the time of the last Put, and confirmed is that or the time of a later Survey. used is the time of the
 	// last Put or Get.
 	stored, confirmed, used time.Time
+	// amended is the time of the last Amend.
+	amended time.Time
 	// size is that of the value at the last Put, in bytes.
 	size   int
 	charge memlimit.Cached
+}
+
+// predates reports whether a request that was sent at the given time is newer than everything in the observation.
+func (o *observation[V]) predates(requested time.Time) bool {
+	return o.stored.Before(requested) && o.amended.Before(requested)
 }
 
 // Get returns the observation that was stored with the given version, if any. The caller must not modify it. If
@@ -81,6 +88,13 @@ func (o *Observations[V]) Last(target connect.Target, id string) V {
 	return value
 }
 
+// StoredAt returns the time of the last Put, or zero.
+func (o *Observations[V]) StoredAt(target connect.Target, id string) time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return cmp.Or(o.clusters[keyOf(target)][id], &observation[V]{}).stored
+}
+
 // Put stores the response to a request that was sent after the given time. The version may be KeepVersion. If
 // another response was stored in the meantime, either may be older, so neither is used.
 func (o *Observations[V]) Put(target connect.Target, id, version string, value V, requested time.Time) {
@@ -100,11 +114,30 @@ func (o *Observations[V]) Put(target connect.Target, id, version string, value V
 	next.stored = now
 	next.confirmed = now
 	next.used = now
-	if old.stored.Before(requested) {
+	if old.predates(requested) {
 		next.value = value
 		next.version = cmp.Or(version, old.version)
 	}
 	o.clusters[key][id] = next
+}
+
+// Amend applies a change that this process has made in Garage to the stored observation, and reports whether there was
+// one. edit must not modify its argument. The rest of the observation gets no newer, so its drift check stays due.
+func (o *Observations[V]) Amend(target connect.Target, id string, edit func(V) V) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	entry := o.clusters[keyOf(target)][id]
+	if entry == nil || entry.version == discarded {
+		return false
+	}
+
+	next := edit(entry.value)
+	if memlimit.SizeOf(&next) > entry.size+maxGrowth {
+		return false
+	}
+	entry.value = next
+	entry.amended = time.Now()
+	return true
 }
 
 // Forget makes the next reconcile query Garage.

@@ -146,6 +146,7 @@ func (k Kind[T]) takeTurn(
 	urgent := provider + "/urgent"
 	if object.GetDeletionTimestamp() != nil {
 		lane = fairqueue.Lane{Group: urgent, Name: tenant + "/deletion"}
+		s.noteDeletion()
 	}
 
 	if turns.Enter(request, lane) {

@@ -21,7 +21,7 @@ const (
 	surveyPage = 200
 	// minSurveyed is the number of observations below which separate requests are cheaper than a page.
 	minSurveyed = 10
-	// maxGrowth is how many bytes a renewal may add to an observation without being charged for them.
+	// maxGrowth is how many bytes a renewal or an amendment may add to an observation without being charged for them.
 	maxGrowth = 4 << 10
 	// maxFailedPages ends the survey of a cluster after that many failures in a row.
 	maxFailedPages = 3
@@ -125,7 +125,7 @@ func (s Survey[V]) renew(key clusterKey, listed V, requested time.Time) {
 	s.Observations.mu.Lock()
 	defer s.Observations.mu.Unlock()
 	entry := s.Observations.clusters[key][s.ID(listed)]
-	if entry == nil || entry.version == discarded || !entry.stored.Before(requested) {
+	if entry == nil || entry.version == discarded || !entry.predates(requested) {
 		return
 	}
 	if s.Agrees(entry.value, listed) && memlimit.SizeOf(&listed) <= entry.size+maxGrowth {
