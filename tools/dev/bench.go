@@ -35,14 +35,6 @@ var goals = map[string]float64{
 	"AtRest/500 peak-MiB":                    256, // half the chart's limit
 	"AtRest/restarted peak-MiB":              256,
 	"UnderLoad/freeze gap-longest-ms-worst":  15_000,
-	"JetStream/1000 ready/bare":              1.5,
-	"JetStream/1000 deleted/bare":            1.5,
-	"JetStream/1000 writes/min":              0,
-	"JetStream/1000 servers/min":             50,
-	"JetStream/10000 ready/previous-size":    1.5,
-	"JetStream/10000 deleted/previous-size":  1.5,
-	"RetainedStreams writes/stream":          1,
-	"RetainedStreams writes/min":             0,
 	"ManyClients/short s/server":             30,
 	"ManyClients/short gap-p99-ms":           1000, // as for UnderLoad/restart
 	"ManyClients/short gap-longest-ms":       2000,
@@ -50,12 +42,8 @@ var goals = map[string]float64{
 	"ManyClients/default gap-longest-ms":     2000,
 	"BalancePlan plan-ms":                    1000,
 	"BalancePlan large/small":                15,
-	"Auth ready/bare":                        1.5,
-	"Auth pushes/account":                    1,
-	"Auth delete-pushes":                     5,
-	"Auth disconnect-p99-s":                  2,
-	"Auth writes/min":                        0,
-	"Auth peak-MB":                           80,
+	"UserRevocation pushes":                  5,
+	"UserRevocation disconnect-p99-s":        2,
 	"FirstPut ours-s-worst":                  3,
 	"ImageChange whole/servers":              1.2,
 	"Drain beyond-s":                         180,
@@ -73,10 +61,6 @@ var goals = map[string]float64{
 	"Pool/255 reads":                         3,
 	"Pool/255 cpu-s":                         2,
 	"Pool/255 peak-MiB":                      179, // 70% of the chart's limit
-	"Buckets calls/bucket+key":               5,
-	"Buckets ready/bare":                     1.3,
-	"Buckets writes/min":                     0,
-	"Buckets calls/drift-period":             6, // as for Drift, with a fiftieth of the objects
 	"HostileGarage revoked-s":                10,
 	"Drift calls/drift-period":               300,
 	"Kubelets/3 idle-s/node":                 25,
@@ -124,7 +108,24 @@ var goals = map[string]float64{
 	"RestoreObjects/metadata restore-MiB": 256,
 	"RestoreSelection large/small":        2,
 	"RestoreSelection restore-MiB":        256,
-	"RestoreBuckets time/bare":            1.5,
+
+	"Speed/WideKey/large/create time/bare":         1.25,
+	"Speed/WideKey/large/rotate time/bare":         1.25,
+	"Speed/WideKey/large/revoke time/bare":         1.25,
+	"Speed/GarageBucket/large/delete time/bare":    1.25,
+	"Speed/GarageKey/large/delete time/bare":       1.25,
+	"Speed/NatsStream/large/delete time/bare":      1.25,
+	"Speed/NatsConsumer/large/delete time/bare":    1.25,
+	"Speed/NatsKeyValue/large/delete time/bare":    1.25,
+	"Speed/NatsObjectStore/large/delete time/bare": 1.25,
+	"Speed/NatsAccount/large/delete time/bare":     1.25,
+	"Speed/NatsUser/large/delete time/bare":        1.25,
+	"Speed/Pairs/large/create time/bare":           1.25,
+	"Speed/Tenants/large/create time/bare":         1.25,
+	"Speed/Tenants/large/create peak-MiB":          76,
+	"Speed/Recovery/large/restore time/bare":       1.5,
+	"Speed/Copy/large/unchanged time/bare":         1.5,
+	"Speed/Installation/large/steady kube-writes":  0,
 
 	"Large/nats oom-kills":         0,
 	"Large/nats no-endpoint-s":     0,
@@ -158,6 +159,9 @@ var goals = map[string]float64{
 	"NATSRemovalScans all/one":        1.2,
 	"NATSRepair healthy-s":            210,
 }
+
+// unitGoals apply to every benchmark that reports the unit. These compare a size with a tenth of it.
+var unitGoals = map[string]float64{"requests/usual": 12, "cpu/usual": 12}
 
 // onKubelets matches the names of the benchmarks in test/e2e, which start a local Kubernetes cluster.
 var onKubelets = regexp.MustCompile(`^(Kubelets|Large)/`)
@@ -212,7 +216,16 @@ func benchServers(pattern string) servers {
 	s.rclone = selects("BackupStream") || selects("BackupBucket") || selects("BackupBusyKeys")
 	s.natsTools = s.rclone || selects("Large") || selects("RestoreStream")
 	s.rclone = s.rclone || selects("RestoreObjects") || selects("RestoreStream")
+	s.rclone = s.rclone || (selects("Speed") && selectsScenario(pattern, "Copy"))
 	return s
+}
+
+// selectsScenario reports whether the second level of a pattern matches the name.
+func selectsScenario(pattern, name string) bool {
+	_, rest, _ := strings.Cut(pattern, "/")
+	second, _, _ := strings.Cut(rest, "/")
+	matches, _ := regexp.MatchString(second, name)
+	return matches
 }
 
 var declaresBenchmark = regexp.MustCompile(`(?m)^func Benchmark`)
@@ -285,6 +298,9 @@ func (f metric) name() string { return f.benchmark + " " + f.unit }
 func (f metric) String() string {
 	line := fmt.Sprintf("%-20s %-28s %10.4g", f.benchmark, f.unit, f.value)
 	goal, has := goals[f.name()]
+	if !has {
+		goal, has = unitGoals[f.unit]
+	}
 	switch {
 	case !has:
 		return line

@@ -32,11 +32,18 @@ import (
 
 var driftCount = flag.Int("drift-buckets", 10_000, "number of buckets and keys in BenchmarkDrift")
 
+const (
+	// driftPeriod replaces the default of ten minutes.
+	driftPeriod = 80 * time.Second
+	// surveyInterval is the time between two rounds of list calls.
+	surveyInterval = driftPeriod / 4 * 3
+)
+
 // BenchmarkDrift counts the Admin API calls of the drift checks of 10,000 buckets and 10,000 keys on a real Garage
 // server. The server is the short-delay build, because hashing the token would make their creation take half an hour.
 //
 // As many resources and Secrets would take the API server too long, so the operator's surveys and observations run
-// without its reconcilers. BenchmarkBuckets counts the same calls with the whole operator.
+// without its reconcilers.
 func BenchmarkDrift(b *testing.B) {
 	d := startDriftBenchmark(b)
 	buckets := make([]adminapi.Bucket, *driftCount)
@@ -72,7 +79,8 @@ func BenchmarkDrift(b *testing.B) {
 	})
 
 	group.Wait()
-	b.ReportMetric(perDriftPeriod(d.calls.Load(), 1)+float64(reads), "calls/drift-period")
+	listCalls := float64(d.calls.Load()) * driftPeriod.Seconds() / surveyInterval.Seconds()
+	b.ReportMetric(listCalls+float64(reads), "calls/drift-period")
 	b.ReportMetric(float64(reads), "single-reads")
 	b.ReportMetric((d.lastCall.Load().Sub(started) - surveyInterval).Seconds(), "round-s")
 }

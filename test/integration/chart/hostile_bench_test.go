@@ -13,10 +13,13 @@ import (
 	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/support/hostile"
@@ -113,16 +116,30 @@ func BenchmarkHostileGarage(b *testing.B) {
 
 // BenchmarkHostileJetStream creates a stream on a real server while 200 connections with a stream each hang or flood.
 func BenchmarkHostileJetStream(b *testing.B) {
-	r := startStreamBenchmark(b, 1)
+	r := startBenchmark(b, jetStreamChart(), func() int { return 0 })
+	own := env.NewFixtureIn(b, wait, r.namespace)
+	own.SetDefaultEventuallyPollingInterval(20 * time.Millisecond)
+	server := natsenv.NewServers(r.Test, 1, func(string) map[string]any { return nil })[0]
+	natsenv.Start(r.Test, server)
+	r.expectReasons(newConnection(r.namespace, server.Client), natsv1beta1.ReasonConnected)
+
 	servers := hostile.NATSServers()
 	r.inHostileNamespaces(hostileEndpoints, func(f *env.Fixture, name string, i int) {
 		f.Create("NatsConnection", name, fmt.Sprintf("servers: [%q]", hostile.Listen(b, servers[i%len(servers)].Serve)))
 		f.Create("NatsStream", name, "connectionRef: {name: "+name+"}")
 	})
-	b.ReportMetric(r.timed(isStreamReady, 1, r.createResource), "ready-s")
+
+	created := time.Now()
+	own.Add(newStream(r.namespace, "orders"))
+	own.Eventually(own.Condition).WithArguments("NatsStream", "orders", "Ready").
+		Should(gomega.HaveField("Status", metav1.ConditionTrue))
+	b.ReportMetric(time.Since(created).Seconds(), "ready-s")
 	<-time.After(35 * time.Second) // rejected connections are dialed again
 
-	b.ReportMetric(r.timed(isDeleted, 1, r.deleteResource), "deleted-s")
+	deleted := time.Now()
+	own.Delete("NatsStream", "orders")
+	own.AwaitGone("NatsStream", "orders")
+	b.ReportMetric(time.Since(deleted).Seconds(), "deleted-s")
 	r.expectWithinMemoryLimit(b)
 }
 

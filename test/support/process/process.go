@@ -41,6 +41,9 @@ func (p *Process) Start(name, log string, command ...string) error {
 // Running reports whether the process was started and has not been stopped or killed.
 func (p *Process) Running() bool { return p.cmd != nil }
 
+// PID returns the ID of the process, which must be running.
+func (p *Process) PID() int { return p.cmd.Process.Pid }
+
 // Kill sends SIGKILL and waits for the process to exit. It does nothing if the process is stopped.
 func (p *Process) Kill() error { return p.end(syscall.SIGKILL) }
 
