@@ -3,6 +3,7 @@ package plan
 import (
 	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -51,7 +53,7 @@ func takeDenials(object *Object) (permissions []string) {
 // user's own resources. The result stays Unknown unless the operator has nothing new to do.
 func (p Planner) predictFromResources(ctx context.Context, object *Object, accepted client.Object, denied []string) {
 	isLabel := func(change string) bool { return strings.HasPrefix(change, "metadata.labels.") }
-	if object.stored != nil && lists.All(object.Changes, isLabel) {
+	if object.stored != nil && lists.All(object.Changes, isLabel) && !p.editsNodesOf(ctx, accepted) {
 		if waits := waitsOf(object.stored); wait.NeedsUser(waits) {
 			object.Steps.Note(preview.Wait, wait.Message(waits))
 		}
@@ -80,6 +82,22 @@ func (p Planner) predictFromResources(ctx context.Context, object *Object, accep
 	}
 	object.Steps.Note(preview.Unknown, fmt.Sprintf("The servers can still refuse the change, or discard data. "+
 		"Checking that needs permission to %s. The --help text lists all permissions.", msgfmt.Names(denied)))
+}
+
+// editsNodesOf reports whether the object is a GarageCluster, and the input adds or edits one of its GarageNodes. The
+// prediction for the cluster includes those.
+func (p Planner) editsNodesOf(ctx context.Context, object client.Object) bool {
+	if _, isCluster := object.(*v1beta2.GarageCluster); !isCluster {
+		return false
+	}
+
+	planned := withPlanned[garagev1beta1.GarageNode](p.commit, object.GetNamespace(), nil)
+	return slices.ContainsFunc(planned, func(node garagev1beta1.GarageNode) bool {
+		var live garagev1beta1.GarageNode
+		err := p.Session.Get(ctx, client.ObjectKeyFromObject(&node), &live)
+		isSame := err == nil && live.Generation == node.Generation && maps.Equal(live.Annotations, node.Annotations)
+		return node.Spec.ClusterRef.Name == object.GetName() && !isSame
+	})
 }
 
 func waitsOf(object client.Object) common.Waits {
