@@ -162,8 +162,8 @@ jetstream:
 auth:
   # Reconcile NATS operators, accounts and users. true, false, or auto, which is true if systemConnection is set.
   enabled: auto
-  # NAMESPACE/NAME of the NatsConnection to the system account, such as default/auth-controller. Without it, accounts
-  # and revocations are signed but do not reach the servers.
+  # Optional NAMESPACE/NAME of the NatsConnection for a NatsOperator that has no spec.systemConnectionRef. Without
+  # either, accounts and revocations are signed but do not reach the servers.
   systemConnection: ""
   # How long a user or account stays valid after its object vanished without being finalized. Set it to more than a
   # restore takes to create all NatsAccounts and NatsUsers.
@@ -185,7 +185,7 @@ auth:
     renewDeadline: 10s
     # Time between attempts to acquire or renew the Lease.
     retryPeriod: 2s
-  # Number of resources of each kind that are reconciled in parallel per namespace.
+  # Number of resources of each kind that are reconciled in parallel per namespace and NatsOperator.
   maxConcurrentReconciles: 8
   # Time between checks of each Secret and of the servers' account JWTs. At least 1s.
   resyncPeriod: 1m

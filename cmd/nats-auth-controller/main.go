@@ -60,7 +60,7 @@ func parse(args []string) (options manager.Options, auth controller.Options, err
 	flags.DurationVar(&auth.OrphanGrace, "orphan-grace", controller.DefaultOrphanGrace,
 		"how long a user or account stays valid after its object vanished without being finalized, as in a restore")
 	flags.Func("system-connection",
-		"namespace/name of the NatsConnection to the system account (default: sign JWTs without pushing them)",
+		"namespace/name of the NatsConnection for a NatsOperator without spec.systemConnectionRef",
 		func(value string) error {
 			connection.Namespace, connection.Name, _ = strings.Cut(value, "/")
 			if connection.Namespace == "" || connection.Name == "" {

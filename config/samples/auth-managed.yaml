@@ -1,11 +1,12 @@
-# A NATS cluster with accounts and users, for the namespace "default". See docs/how-to/nats-accounts.md.
-# Install the chart with auth.systemConnection=default/auth-controller.
+# A NATS cluster with accounts and users. See docs/how-to/nats-accounts.md. Install the chart with auth.enabled=true.
+# For another namespace than "default", change the address in both NatsConnections.
 apiVersion: auth.nats.mikluko.io/v1beta1
 kind: NatsOperator
 metadata:
   name: demo
 spec:
   systemAccountRef: {name: sys}
+  systemConnectionRef: {name: auth-controller}
 ---
 apiVersion: auth.nats.mikluko.io/v1beta1
 kind: NatsSystemAccount

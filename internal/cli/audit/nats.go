@@ -86,7 +86,7 @@ var natsChecks = []check[natsCluster]{
 		name:    "accounts",
 		find:    natsCluster.accounts,
 		verdict: Failed,
-		fix:     "Set the chart value auth.systemConnection, and check that it is Ready.",
+		fix:     "Set the NatsOperator's spec.systemConnectionRef, and check its Connected condition.",
 	},
 	{
 		name:    "tls",

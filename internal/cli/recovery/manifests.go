@@ -129,7 +129,7 @@ func (r *Recovery) checkControllers(ctx context.Context) error {
 		}
 		if _, found := kube.FindOperator(operators, name, manifest.GetNamespace()); !found {
 			return refuse("%s %s needs %s, which is not installed for that namespace. Install the charts with the values "+
-				"of the lost cluster, including auth.systemConnection for NATS accounts",
+				"of the lost cluster, including auth.enabled for NATS accounts",
 				manifest.GetKind(), nameOf(manifest), name)
 		}
 	}

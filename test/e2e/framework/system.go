@@ -77,7 +77,7 @@ func NATS() System {
 
 // NATSWithAllControllers returns NATS as "make up" installs it.
 func NATSWithAllControllers() System {
-	return NATS().With("jetstream").With("auth", "auth.systemConnection=default/auth-controller")
+	return NATS().With("jetstream").With("auth")
 }
 
 // With returns the system with another of its chart's controllers enabled, such as "jetstream". values are additional

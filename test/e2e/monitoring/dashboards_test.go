@@ -42,7 +42,7 @@ func TestDashboardQueriesReturnData(t *testing.T) {
 	// The default namespace suits the samples, and is removed with the cluster.
 	e := (&framework.Shard{Name: "e2e-monitoring"}).Start(t, framework.GarageShortDelay()).In("default")
 	e.Must(e.Use(e.Context(),
-		framework.NATS().With("jetstream").With("auth", "auth.systemConnection=default/auth-controller")))
+		framework.NATS().With("jetstream").With("auth")))
 	installRookWithCertificate(e)
 	p := startPrometheus(f, e.Cluster)
 

@@ -30,7 +30,7 @@ func TestOperatorKeyRotationLosesNoMessages(t *testing.T) {
 		t.Helper()
 		kubectl(append([]string{"wait", "--timeout=5m", "--for=condition=" + condition}, objects...)...)
 	}
-	f.Must(f.Use(ctx, f.System.With("jetstream").With("auth", "auth.systemConnection="+f.Namespace+"/auth-controller")))
+	f.Must(f.Use(ctx, f.System.With("jetstream").With("auth")))
 	host := []string{"demo.default.svc", "demo." + f.Namespace + ".svc"}
 	f.Must(f.Apply(ctx, f.Namespace, os.DirFS(f.Box.Root), "config/samples/auth-managed.yaml", host...))
 

@@ -50,7 +50,9 @@ func installRelease(base fixture) installation {
 	base.Helper()
 	f := installation{fixture: base, Terminal: base.OpenTerminal()}
 	f.systems = []framework.System{
-		framework.NATSWithAllControllers(), framework.GarageQuick().WithDefaultImage(f.Box), framework.Backup(),
+		// The released sample names no system connection.
+		framework.NATSWithAllControllers().WithValues("auth.systemConnection=default/auth-controller"),
+		framework.GarageQuick().WithDefaultImage(f.Box), framework.Backup(),
 	}
 	f.samples = os.DirFS(filepath.Join(f.InstallFrom(releasedCommit, f.systems...), "config", "samples"))
 

@@ -88,8 +88,7 @@ func newFixture(test *framework.Test, page string) *fixture {
 	return f
 }
 
-// useNamespace moves the reader to an existing namespace, and resets the replacements. The auth controller's system
-// connection is default/auth-controller, so a test with managed accounts uses "default". Only one test may do that,
+// useNamespace moves the reader to an existing namespace, and resets the replacements. Only one test may use "default",
 // and that test deletes its own NatsCluster.
 func (f *fixture) useNamespace(namespace string) {
 	f.Helper()

@@ -56,6 +56,8 @@ type deployment struct {
 	logFile  string
 	stop     func()
 	servers  []*realnats.Server
+	// namesConnection keeps the sample's systemConnectionRef. Otherwise, the controller's default applies.
+	namesConnection bool
 }
 
 // A lab operates on one namespace of a deployment.
@@ -91,21 +93,30 @@ func newLab(tb testing.TB, namespaces, servers int, roles ...client.Object) *lab
 		Namespace: d.home,
 	}
 
-	d.servers = natsenv.NewServers(l.Test, servers, func(dir string) map[string]any {
+	tb.Cleanup(func() {
+		_ = logs.Close()
+		l.expectNoLeakedSeed()
+	})
+	d.servers = l.newServers(servers)
+	return l
+}
+
+// newServers prepares a cluster, and does not start it.
+func (l *lab) newServers(count int) []*realnats.Server {
+	l.Helper()
+	servers := natsenv.NewServers(l.Test, count, func(dir string) map[string]any {
 		// Disable the servers' own sync, so that only the controller can update a server.
 		return map[string]any{
 			"resolver":      map[string]any{"type": "full", "dir": dir + "/jwt", "allow_delete": true, "interval": "1h"},
 			"authorization": map[string]any{"timeout": 60},
 		}
 	})
-	tb.Cleanup(func() {
-		for _, server := range d.servers {
+	l.Cleanup(func() {
+		for _, server := range servers {
 			_ = server.Kill()
 		}
-		_ = logs.Close()
-		l.expectNoLeakedSeed()
 	})
-	return l
+	return servers
 }
 
 // runningLab starts the controller and servers for the sample auth-managed.yaml.
@@ -142,6 +153,9 @@ func (l *lab) start(transports ...func(http.RoundTripper) http.RoundTripper) {
 func (l *lab) applySample(file string) {
 	for _, object := range slices.Backward(env.Samples(l.TB)[file]) {
 		object.SetNamespace(l.Namespace)
+		if !l.namesConnection {
+			unstructured.RemoveNestedField(object.Object, "spec", "systemConnectionRef")
+		}
 		if object.GetKind() == "NatsConnection" {
 			var urls []string
 			for _, server := range l.servers {

@@ -43,9 +43,9 @@ const (
 	//   - Value: The NatsAccount's name
 	AnnotationAcceptStreamAccessLoss = "auth.nats.mikluko.io/accept-stream-access-loss"
 	// AnnotationAcceptRevocationLoss gives up the servers of an earlier system connection. If they still run, they keep
-	// accepting the users and accounts that are revoked after the change. The controller removes the annotation.
+	// accepting the users and accounts that are revoked after the change.
 	//   - On: NatsOperator
-	//   - Value: The earlier NatsConnections as namespace/name, separated by commas
+	//   - Value: The value in the message of the Connected condition
 	AnnotationAcceptRevocationLoss = "auth.nats.mikluko.io/accept-revocation-loss"
 	// AnnotationForceUnencryptedCallout allows an auth callout without an xkey, whose requests other clients and the
 	// streams of the account can capture.

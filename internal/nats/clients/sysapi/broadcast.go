@@ -2,7 +2,6 @@ package sysapi
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -62,12 +61,6 @@ type Reply[Data any] struct {
 	Error  struct{ Description string }
 	Data   Data
 	Stats  Stats `json:"statsz"`
-}
-
-// Parse decodes a reply, and reports whether it names its server.
-func (r *Reply[Data]) Parse(text []byte) bool {
-	err := json.Unmarshal(text, r)
-	return err == nil && r.Server.ID != ""
 }
 
 var errNoReply = errors.New(

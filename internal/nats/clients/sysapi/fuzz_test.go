@@ -35,6 +35,5 @@ func FuzzReplies(f *testing.F) {
 		_, _ = c.Leafz(ctx, "a")
 		_, _ = c.Accountz(ctx, "a")
 		_, _ = c.RemoteMeta(ctx, "a")
-		new(Reply[any]).Parse(data)
 	})
 }

@@ -95,25 +95,28 @@ func (a *accountRun) sync(ctx context.Context, disable bool) error {
 func (a *accountRun) checkDistributed(ctx context.Context) wait.Wait {
 	condition := a.Condition(v1beta1.ConditionDistributed)
 	missing := gateDistributed.If(condition.Status == metav1.ConditionFalse, condition.Message)
+	if condition.Reason == v1beta1.ReasonSystemConnectionChanged {
+		return missing.With(a.Operator().Inspect(v1beta1.ConditionConnected))
+	}
 	if !a.LacksSystemConnection() {
-		missing = missing.With(wait.Do("Check that every server is running and trusts the NatsOperator"),
-			resource.Inspect("Check the system connection", natsv1beta1.KindNatsConnection, a.systemConnection))
+		missing = missing.With(wait.Do("Check that every server is running and trusts the NatsOperator"))
+		if connection := a.connection(); connection.Name != "" {
+			missing = missing.With(resource.Inspect("Check the system connection", natsv1beta1.KindNatsConnection, connection))
+		}
 		if a.IsSystem && claims.IsProvisional(a.JWT) {
 			return missing.With(a.history.overwriteRemedy())
 		}
 		return missing
 	}
 
-	var trusts natsv1beta1.NatsAccountTrustList
-	_ = a.Client.List(ctx, &trusts, refs.To(a.ID())) // the wait stands if this fails
-	mayPreload := a.IsSystem || len(trusts.Items) > 0
-	if mayPreload && !a.WasPushed() {
+	if a.isOnlyPreloaded(ctx, a.Account) {
 		return wait.Wait{}
 	}
-
-	return missing.With(wait.Do("Create a NatsConnection for a user with the preset auth-controller, and name it in " +
-		"the chart value auth.systemConnection"))
+	return missing.With(addConnection)
 }
+
+// connection returns the NatsOperator's system connection. The NatsOperator must be loaded.
+func (a *accountRun) connection() client.ObjectKey { return a.rosters.connectionOf(&a.operator) }
 
 // listUsers reads the account's users and collects the keys to revoke: those that the users have journalled, those
 // that they should have, and the recorded keys that no user has. A tenant can keep the controller from writing a
@@ -203,7 +206,7 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 	var wanted *jwt.AccountClaims
 	if invalid == nil {
 		a.Status.SeedSecrets = keys.OwnerOf(a.Object).Generated()
-		a.MaxSize = a.maxSize(ctx)
+		a.MaxSize = a.maxSize(ctx, a.Operator())
 		wanted, invalid = a.Build(set, imports.Allowed)
 	}
 
@@ -278,7 +281,7 @@ func (a *accountRun) claimKey(ctx context.Context, key string, hasSeed bool) err
 	}
 
 	unobserved := a.observe(ctx, key)
-	defer lock(a.claiming, key)()
+	defer a.claiming.lock(a.Operator().String() + " " + key)()
 
 	inUse := a.checkKey(ctx, key)
 	notAdmitted := a.history.admit(ctx, &a.State, &a.operator, key)

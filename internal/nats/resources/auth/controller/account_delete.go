@@ -113,7 +113,7 @@ func (a *accountRun) acceptAccessLoss() consent.Consent {
 // checkDeletion returns a problem if the deletion must wait for streams, and reports whether it found none. An account
 // without its NatsOperator, grant or servers cannot be checked, so it does not wait. Neither does a displaced one.
 func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) {
-	if a.acceptAccessLoss().Given() || !a.WasPushed() || !a.hasServers(ctx) {
+	if a.acceptAccessLoss().Given() || !a.WasPushed() || !a.hasServers(ctx, a.Operator()) {
 		return false, nil
 	}
 	if err := refs.Resolve(ctx, a.Client, a.Object, a.Operator(), &a.operator); err != nil {
@@ -136,25 +136,41 @@ func (a *accountRun) refreshHolder(ctx context.Context) (displaced bool) {
 	return resource.ReasonOf(err) == v1beta1.ReasonDisplaced || a.IsDisplaced() || a.CheckNamespace() != nil
 }
 
-// hasServers reports whether a system connection exists, working or not, and its NatsCluster is not known to be gone.
-func (r *shared) hasServers(ctx context.Context) bool {
-	_, err := r.roster.Servers(ctx)
-	return !errors.Is(err, resolver.ErrNotConfigured) && !r.isClusterGone(ctx)
+// hasServers reports whether a NatsOperator has a system connection, working or not, and its NatsCluster is not known
+// to be gone.
+func (r *shared) hasServers(ctx context.Context, operator refs.ID) bool {
+	_, err := r.rosters.servers(ctx, operator)
+	return !errors.Is(err, resolver.ErrNotConfigured) && !r.isClusterGone(ctx, operator)
 }
 
-// isClusterGone reports whether the system connection fails, and names only NatsClusters that do not exist.
-func (r *shared) isClusterGone(ctx context.Context) bool {
-	_, err := r.roster.Servers(ctx)
-	return err != nil && connect.NamesOnlyMissingClusters(ctx, r.cache, r.applier.Reader, r.systemConnection)
+// isClusterGone reports whether a NatsOperator's system connection fails, and names only NatsClusters that do not
+// exist.
+func (r *shared) isClusterGone(ctx context.Context, id refs.ID) bool {
+	connection, isFailing := r.failingConnection(ctx, id)
+	return isFailing && connect.NamesOnlyMissingClusters(ctx, r.cache, r.applier.Reader, connection)
+}
+
+// failingConnection returns a NatsOperator's system connection, and reports whether it exists but does not work.
+func (r *shared) failingConnection(ctx context.Context, id refs.ID) (connection client.ObjectKey, isFailing bool) {
+	if _, err := r.rosters.servers(ctx, id); err == nil || errors.Is(err, resolver.ErrNotConfigured) {
+		return connection, false
+	}
+	operator, err := peekOperator(ctx, r.cache, id)
+	return r.rosters.connectionOf(operator), err == nil
 }
 
 func (a *accountRun) listStreams(ctx context.Context) account.Lister {
 	return func(withConsumers bool) ([]claims.Stream, error) {
-		servers, err := a.roster.Servers(ctx)
+		servers, err := a.rosters.servers(ctx, a.Operator())
 		if err != nil {
 			return nil, err
 		}
-		return servers.Streams(ctx, a.Status.PublicKey, withConsumers)
+
+		streams, err := servers.Streams(ctx, a.Status.PublicKey, withConsumers)
+		if err == nil && len(leftBehind(&a.operator, servers)) > 0 {
+			err = errors.New("the servers of an earlier system connection cannot be queried")
+		}
+		return streams, err
 	}
 }
 
@@ -193,7 +209,7 @@ func (a *accountRun) remove(ctx context.Context, empty bool) error {
 	}
 
 	entry := a.Removal(empty, a.Clock.Now())
-	defer lock(a.deletions, id.String())()
+	defer a.deletions.lock(id.String())()
 
 	err := a.Live.Get(ctx, id.ObjectKey, &a.operator)
 	if apierrors.IsNotFound(err) {
@@ -222,6 +238,8 @@ func (a *accountRun) sendRemoval(ctx context.Context, entry v1beta1.DeletedAccou
 		return cmp.Or(unrecorded, err)
 	case err == nil || resource.ReasonOf(err) == v1beta1.ReasonServersBehind:
 		return nil
+	case resource.ReasonOf(err) == v1beta1.ReasonSystemConnectionChanged:
+		return a.reportValid(ctx, resource.WaitOf(err).Cause)
 	default:
 		return a.reportValid(ctx, fmt.Sprintf("No server confirmed the removal, which %s retries. %v", a.Operator(), err))
 	}
@@ -257,7 +275,7 @@ func (a *accountRun) cancelRemoval(ctx context.Context) error {
 	if i < 0 {
 		return nil
 	}
-	defer lock(a.deletions, a.Operator().String())()
+	defer a.deletions.lock(a.Operator().String())()
 	if err := a.CheckCurrent(ctx); err != nil { // a stale cache may still show the account whose deletion is recorded
 		return err
 	}

@@ -161,7 +161,7 @@ func (a *accountRun) distribute(ctx context.Context, wanted *jwt.AccountClaims, 
 // checkHolder returns a problem unless this object may change the account on the servers.
 func (a *accountRun) checkHolder(ctx context.Context) error {
 	unobserved := a.observe(ctx, a.Status.PublicKey)
-	site, unknown := connect.Site(ctx, a.Client, a.Live, a.systemConnection, a.Site, a.OtherCluster())
+	site, unknown := connect.Site(ctx, a.Client, a.Live, a.connection(), a.Site, a.OtherCluster())
 	a.Site = site
 	err := a.CheckHolder()
 	retryIf(a.Session, a.Status.Ownership.Cluster != "") // the consent is on an object that is not watched
@@ -189,19 +189,19 @@ func (a *accountRun) observe(ctx context.Context, key string) error {
 		return err
 	}
 
-	a.link = openLink(ctx, a.roster, signers, a.WasPushed())
+	a.link = a.openLink(ctx, &a.operator, signers, a.WasPushed())
 	others := a.link.lookup(ctx, key, a.JWT)
 	if a.link.err == nil {
 		a.Observe(others, a.link.stored.Count(a.JWT) > 0)
 	}
 
-	a.MaxSize = a.maxSize(ctx)
+	a.MaxSize = a.maxSize(ctx, a.Operator())
 	return nil
 }
 
 // maxSize returns the size of the largest JWT that can be stored and pushed, in bytes.
-func (r *shared) maxSize(ctx context.Context) int {
-	if servers, err := r.roster.Servers(ctx); err == nil && servers.MaxPayload() > 0 {
+func (r *shared) maxSize(ctx context.Context, operator refs.ID) int {
+	if servers, err := r.rosters.servers(ctx, operator); err == nil && servers.MaxPayload() > 0 {
 		return min(revocation.MaxJWT, servers.MaxPayload())
 	}
 	return revocation.MaxJWT
@@ -347,6 +347,8 @@ func (a *accountRun) push(ctx context.Context) {
 	switch {
 	case err != nil:
 		reason, message = resource.ReasonOf(err), err.Error()
+	case a.link.leftBehind != nil:
+		reason, message = v1beta1.ReasonSystemConnectionChanged, resource.WaitOf(a.link.leftBehind).Cause
 	case result.untrusted:
 		reason, message = v1beta1.ReasonUntrustedSigner, fmt.Sprintf("%s Check %s.", message, result.failed)
 	case len(result.failed) > 0:

@@ -16,16 +16,12 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
-	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	utilcache "k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/utils/clock"
-	"k8s.io/utils/keymutex"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
@@ -39,7 +35,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/resolver"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/quota"
 )
 
@@ -52,15 +47,14 @@ const (
 	defaultServerGrace = 30 * time.Second
 	// DefaultOrphanGrace is the default of Options.OrphanGrace.
 	DefaultOrphanGrace = 5 * time.Minute
-	// keyLocks is the number of mutexes that the keys of a KeyMutex share.
-	keyLocks = 64
 	// retriesPerSweep is the interval between sweeps of the unrevoked keys, in retry periods.
 	retriesPerSweep = 3
 )
 
 // Options configure the auth controller.
 type Options struct {
-	// SystemConnection names the NatsConnection to the system account. Without it, JWTs are signed but not pushed.
+	// SystemConnection is the NatsConnection of the NatsOperators that have no spec.systemConnectionRef. Without
+	// either, JWTs are signed but not pushed.
 	SystemConnection client.ObjectKey
 	// Namespace receives the records of keys that could not be revoked. It defaults to the namespace of the Pod.
 	Namespace string
@@ -74,7 +68,7 @@ type Options struct {
 	OwnerID owner.ID
 	// RetryPeriod is the interval between reconciles of a waiting object. It defaults to 5s.
 	RetryPeriod time.Duration
-	// PollPeriod is the interval between polls of the server roster. It defaults to 2s.
+	// PollPeriod is the interval between polls of each server roster. It defaults to 2s.
 	PollPeriod time.Duration
 	// ServerGrace is how long the controller waits for a server that has left its cluster. It defaults to 30s.
 	ServerGrace time.Duration
@@ -84,26 +78,22 @@ type Options struct {
 
 // shared contains the dependencies that all kinds share, besides those of the resource loop.
 type shared struct {
-	cache            client.Reader
-	systemConnection client.ObjectKey
-	unrevoked        *unrevokedTracker
-	expiry           *expiryCollector
-	keys             *keys.Store
-	histories        *historyStore
-	capacity         *storageChecker
-	applier          *apply.Applier
-	pool             *connect.Pool
-	roster           *resolver.Roster
-	quotas           *quota.Metrics
+	cache     client.Reader
+	unrevoked *unrevokedTracker
+	expiry    *expiryCollector
+	keys      *keys.Store
+	histories *historyStore
+	capacity  *storageChecker
+	applier   *apply.Applier
+	rosters   *rosters
+	quotas    *quota.Metrics
 	// quotaChecks has the accounts whose usage was read recently.
 	quotaChecks *utilcache.Expiring
-	// rosterWatchers has one channel per kind that depends on the server roster.
-	rosterWatchers []chan event.GenericEvent
-	// claiming serializes the objects that are about to record the same public key.
-	claiming keymutex.KeyMutex
+	// claiming serializes the objects that are about to record the same public key under one parent.
+	claiming keyLocks
 	// deletions serializes the use of each NatsOperator's status.deletedAccounts, so that a delete request cannot
 	// overtake the push of a recreated account.
-	deletions keymutex.KeyMutex
+	deletions keyLocks
 }
 
 // Cached returns the manager's cache options for the kinds that the controller watches.
@@ -140,39 +130,38 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 	}
 
 	r := &shared{
-		cache:            env.Client,
-		systemConnection: options.SystemConnection,
-		expiry:           newExpiryCollector(),
-		quotas:           &quota.Metrics{},
-		quotaChecks:      utilcache.NewExpiring(),
-		keys:             keys.NewStore(mgr.GetAPIReader(), mgr.GetClient()),
+		cache:       env.Client,
+		expiry:      newExpiryCollector(),
+		quotas:      &quota.Metrics{},
+		quotaChecks: utilcache.NewExpiring(),
+		keys:        keys.NewStore(mgr.GetAPIReader(), mgr.GetClient()),
+		applier:     &apply.Applier{Client: env.Client, Reader: env.Live, Owner: Owner, OwnerID: env.OwnerID},
+	}
+
+	r.rosters = &rosters{
+		cache: env.Client,
 		pool: &connect.Pool{
 			Preset:      string(v1beta1.PresetAuthController),
 			Secrets:     mgr.GetAPIReader(),
 			TryHeadless: true, // a server with streams of an unknown account is not ready until it gets the JWT
 		},
-		applier:   &apply.Applier{Client: env.Client, Reader: env.Live, Owner: Owner, OwnerID: env.OwnerID},
-		claiming:  keymutex.NewHashed(keyLocks),
-		deletions: keymutex.NewHashed(keyLocks),
+		fallback: options.SystemConnection,
+		period:   cmp.Or(options.PollPeriod, defaultPollPeriod),
+		grace:    cmp.Or(options.ServerGrace, defaultServerGrace),
+		started:  make(chan struct{}),
+		running:  map[refs.ID]*runningRoster{},
 	}
 
-	r.roster = resolver.NewRoster(resolver.Options{
-		Connect:  r.connect,
-		OnChange: r.notifyRosterWatchers,
-		Period:   cmp.Or(options.PollPeriod, defaultPollPeriod),
-		Grace:    cmp.Or(options.ServerGrace, defaultServerGrace),
-	})
-
-	r.histories = newHistoryStore(r.keys, env.Client, r.roster, cmp.Or(options.OrphanGrace, DefaultOrphanGrace))
+	r.histories = newHistoryStore(r.keys, env.Client, r.rosters, cmp.Or(options.OrphanGrace, DefaultOrphanGrace))
 	r.unrevoked = &unrevokedTracker{
 		records: pendingrevocation.Recorder{Client: env.Client, Events: env.Events, Namespace: options.Namespace},
 		cache:   env.Client,
 		live:    env.Live,
-		lookup:  r.roster.Lookup,
+		rosters: r.rosters,
 		period:  retriesPerSweep * env.RetryPeriod,
 	}
 
-	r.capacity = newStorageChecker(env.Client, r.roster)
+	r.capacity = newStorageChecker(env.Client, r.rosters)
 	for kind := range Cached() {
 		if err := mgr.GetFieldIndexer().IndexField(ctx, kind, refs.Index, refs.IndexValues); err != nil {
 			return fmt.Errorf("indexing %T: %w", kind, err)
@@ -181,43 +170,10 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 
 	expiryErr := options.Registry.Register(r.expiry)
 	quotasErr := options.Registry.Register(r.quotas)
-	controllersErr := r.addControllers(mgr, workers, env)
+	controllersErr := r.addControllers(ctx, mgr, workers, env)
 	trackerErr := mgr.Add(r.unrevoked)
-	rosterErr := mgr.Add(ctrlmanager.RunnableFunc(func(ctx context.Context) error {
-		defer r.pool.Close()
-		return r.roster.Start(ctx)
-	}))
+	rosterErr := mgr.Add(r.rosters)
 	return errors.Join(expiryErr, quotasErr, controllersErr, trackerErr, rosterErr)
 }
 
-// connect returns the system connection. It keeps an open connection when the Secret changes, because the servers may
-// need a push before they accept the new credentials. They close the connection when the old ones become invalid.
-func (r *shared) connect(ctx context.Context) (*nats.Conn, error) {
-	name := r.systemConnection
-	if name.Name == "" {
-		return nil, fmt.Errorf("%w: set the chart value auth.systemConnection", resolver.ErrNotConfigured)
-	}
-
-	var connection natsv1beta1.NatsConnection
-	err := r.cache.Get(ctx, name, &connection)
-	if apierrors.IsNotFound(err) {
-		r.pool.Forget(name)
-		return nil, fmt.Errorf("%w: NatsConnection %s does not exist", resolver.ErrNotConfigured, name)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("reading NatsConnection %s: %w", name, err)
-	}
-
-	if conn, err := r.pool.Current(&connection); err == nil {
-		return conn, nil
-	}
-	return r.pool.Get(ctx, &connection)
-}
-
 func isDeleting(object client.Object) bool { return object.GetDeletionTimestamp() != nil }
-
-// lock locks key and returns the function that unlocks it.
-func lock(locks keymutex.KeyMutex, key string) (unlock func()) {
-	locks.LockKey(key)
-	return func() { _ = locks.UnlockKey(key) } // never fails
-}

@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/record"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/resolver"
 )
 
 // No gate needs the user as soon as a restore starts, because Stalled would keep a GitOps tool from finishing it.
@@ -41,15 +40,15 @@ var recoveryOperation = wait.Operation{Name: "Recovery"}
 type historyStore struct {
 	keys    *keys.Store
 	records *record.Store
-	roster  *resolver.Roster
+	rosters *rosters
 	grace   time.Duration
 }
 
 // newHistoryStore returns a historyStore. grace is how long a recorded key stays valid without its object.
 func newHistoryStore(
-	secrets *keys.Store, writer client.Client, roster *resolver.Roster, grace time.Duration,
+	secrets *keys.Store, writer client.Client, rosters *rosters, grace time.Duration,
 ) *historyStore {
-	return &historyStore{keys: secrets, records: record.NewStore(secrets, writer), roster: roster, grace: grace}
+	return &historyStore{keys: secrets, records: record.NewStore(secrets, writer), rosters: rosters, grace: grace}
 }
 
 // A history is the record of one account or NatsOperator during one reconcile.

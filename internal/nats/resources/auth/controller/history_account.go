@@ -111,7 +111,7 @@ func (h *history) accountKeys(
 	set, reset, err := h.ensureKeys(ctx, keys.OwnerOf(h.object), func(ctx context.Context, id string) ([]string, error) {
 		known, err := h.knownToOperator(ctx, s.Account, operator, id)
 		if id != "" {
-			if h.store.hasSigningKeys(ctx, id) {
+			if h.store.hasSigningKeys(ctx, s.Operator(), id) {
 				known = append(known, id)
 			}
 		}
@@ -167,8 +167,10 @@ func (h *history) knownToUsers(ctx context.Context, users []v1beta1.NatsUser) ([
 }
 
 // lookup returns the newest JWT that a server has for an account, or nil, and reports whether every server replied.
-func (hs *historyStore) lookup(ctx context.Context, key string) (newest *jwt.AccountClaims, complete bool) {
-	stored := hs.roster.Lookup(ctx, key)
+func (hs *historyStore) lookup(
+	ctx context.Context, operator refs.ID, key string,
+) (newest *jwt.AccountClaims, complete bool) {
+	stored := hs.rosters.lookup(ctx, operator, key)
 	for _, token := range stored.JWTs {
 		found := claims.DecodeAccount(token, key)
 		if found != nil && (newest == nil || found.IssuedAt > newest.IssuedAt) {
@@ -179,8 +181,8 @@ func (hs *historyStore) lookup(ctx context.Context, key string) (newest *jwt.Acc
 }
 
 // hasSigningKeys reports whether a server has a JWT with signing keys that the controller signed for the account.
-func (hs *historyStore) hasSigningKeys(ctx context.Context, key string) bool {
-	signed, _ := hs.lookup(ctx, key)
+func (hs *historyStore) hasSigningKeys(ctx context.Context, operator refs.ID, key string) bool {
+	signed, _ := hs.lookup(ctx, operator, key)
 	return signed != nil && claims.IsManaged(signed) && len(signed.SigningKeys) > 0
 }
 

@@ -81,7 +81,7 @@ func (h *history) saveOperator(ctx context.Context, operator *v1beta1.NatsOperat
 			if lookups > maxLookups || !active {
 				return nil, false
 			}
-			return h.store.lookup(ctx, key)
+			return h.store.lookup(ctx, refs.Of(operator), key)
 		},
 	}, h.grace())
 	id := refs.SystemAccountOf(operator)

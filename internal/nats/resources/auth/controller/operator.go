@@ -31,11 +31,13 @@ type operatorRun struct {
 	*resource.Session
 	operator *v1beta1.NatsOperator
 	history  *history
+	// signers are the signing keys in the JWT, if this reconcile has read them.
+	signers keys.Signers
 }
 
 func (r *shared) startOperator(s *resource.Session, operator *v1beta1.NatsOperator) resource.Handler {
 	return resource.Handler{Sync: func(ctx context.Context) error {
-		o := operatorRun{shared: r, Session: s, operator: operator}
+		o := &operatorRun{shared: r, Session: s, operator: operator}
 		o.history = r.histories.open(ctx, s, operator)
 		active, unsent := o.history.restoreRemovals(ctx, operator)
 		if active {
@@ -46,14 +48,15 @@ func (r *shared) startOperator(s *resource.Session, operator *v1beta1.NatsOperat
 		if err != nil {
 			s.RemoveConditions(v1beta1.ConditionRetiringKeysInUse) // a stale False would report the rotation as complete
 		}
+		unreported := o.reportConnection(ctx)
 		unsaved := o.history.saveOperator(ctx, operator, active)
-		return cmp.Or(resource.IgnoreProblem(unsaved), err, unsent, unsaved)
+		return cmp.Or(resource.IgnoreProblem(unsaved), unreported, err, unsent, unsaved)
 	}}
 }
 
 // sendRemovals deletes or disables the deleted accounts on every server. It does so on each reconcile, because a
 // server that was away still has them and copies them back to its peers.
-func (o operatorRun) sendRemovals(ctx context.Context) error {
+func (o *operatorRun) sendRemovals(ctx context.Context) error {
 	status := &o.operator.Status
 	status.DeletedAccounts = slices.DeleteFunc(status.DeletedAccounts, func(deleted v1beta1.DeletedAccount) bool {
 		return deleted.Expires != nil && o.Clock.Now().Unix() > deleted.Expires.Unix()
@@ -64,7 +67,7 @@ func (o operatorRun) sendRemovals(ctx context.Context) error {
 
 	id := refs.Of(o.operator)
 	live := &v1beta1.NatsOperator{}
-	defer lock(o.deletions, id.String())()
+	defer o.deletions.lock(id.String())()
 
 	if err := o.Live.Get(ctx, id.ObjectKey, live); err != nil {
 		return err
@@ -95,12 +98,12 @@ func (r *shared) removeAccounts(
 		return err
 	}
 	// Servers that reject the keys count as a fault, as they do after a connection.
-	link := openLink(ctx, r.roster, signers, true /* wasConnected */)
+	link := r.openLink(ctx, operator, signers, true /* wasConnected */)
 	return link.remove(ctx, operator.Status.SystemAccount, entries)
 }
 
 // sign issues the NATS operator's JWT, or checks the one in spec.jwt, and records it in the status.
-func (o operatorRun) sign(ctx context.Context) (err error) {
+func (o *operatorRun) sign(ctx context.Context) (err error) {
 	owner := keys.OwnerOf(o.operator)
 	token := strings.TrimSpace(o.operator.Spec.JWT)
 	status := &o.operator.Status
@@ -140,6 +143,7 @@ func (o operatorRun) sign(ctx context.Context) (err error) {
 	o.Events.Discard(o.operator, nil, discard.CauseSigningKeys, lost)
 	status.JWT = token
 	status.SigningKeys = signed.SigningKeys
+	o.signers = set.Signers.Only(signed.SigningKeys...)
 	if status.SystemAccount.PublicKey != systemKey {
 		status.SystemAccount = v1beta1.SystemAccount{PublicKey: systemKey}
 	}
@@ -154,11 +158,12 @@ func (o operatorRun) sign(ctx context.Context) (err error) {
 	return err
 }
 
-func (o operatorRun) resolveSystemAccount(ctx context.Context) (refs.Account, error) {
+func (o *operatorRun) resolveSystemAccount(ctx context.Context) (refs.Account, error) {
 	id := refs.SystemAccountOf(o.operator)
 	object := &v1beta1.NatsSystemAccount{}
 	err := refs.Resolve(ctx, o.Client, o.operator, id, object)
-	setReferences(o.Session, err)
+	unconnected := o.resolveConnection(ctx) // signing does not need the connection
+	setReferences(o.Session, cmp.Or(err, unconnected))
 	if err != nil {
 		return refs.Account{}, err
 	}

@@ -56,7 +56,7 @@ func (a *accountRun) warnsOfQuota() bool {
 
 // readUsages sends no request for an account without limits.
 func (a *accountRun) readUsages(ctx context.Context) (usages []quota.Usage, err error) {
-	servers, err := a.roster.Servers(ctx)
+	servers, err := a.rosters.servers(ctx, a.Operator())
 	if err != nil {
 		return nil, err
 	}

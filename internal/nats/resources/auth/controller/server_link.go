@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/resolver"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/revocation"
 )
@@ -29,6 +30,8 @@ type serverLink struct {
 	accepted []string
 	// err is a problem, with a reason of the Distributed condition, if the servers cannot be used.
 	err error
+	// leftBehind is a problem if an earlier connection reached servers that this link does not.
+	leftBehind error
 	// stored is the result of lookup.
 	stored resolver.Stored
 
@@ -41,14 +44,16 @@ type serverLink struct {
 //
 // wasConnected is true if the NATS operator is known to own the servers. Rejected keys are then a fault to report, and
 // otherwise mean that its servers are elsewhere.
-func openLink(ctx context.Context, roster *resolver.Roster, signers keys.Signers, wasConnected bool) *serverLink {
+func (r *shared) openLink(
+	ctx context.Context, operator *v1beta1.NatsOperator, signers keys.Signers, wasConnected bool,
+) *serverLink {
 	unconfigured := func(cause string) *serverLink {
 		err := resource.Waiting(v1beta1.ReasonNoSystemConnection,
 			"Account JWTs and revocations do not reach the servers. There is %s.", cause)
 		return &serverLink{signers: signers, accepted: signers.Public(), err: err}
 	}
 
-	servers, err := roster.Servers(ctx)
+	servers, err := r.rosters.servers(ctx, refs.Of(operator))
 	if errors.Is(err, resolver.ErrNotConfigured) {
 		return unconfigured(err.Error())
 	}
@@ -57,6 +62,7 @@ func openLink(ctx context.Context, roster *resolver.Roster, signers keys.Signers
 	}
 
 	link := &serverLink{signers: signers, servers: servers, trust: map[string]resolver.Trust{}}
+	link.leftBehind = checkLeftBehind(operator, servers)
 	trusted := false
 	rejected := false
 	for _, key := range signers {
@@ -205,8 +211,8 @@ func (l *serverLink) remove(
 	if err != nil {
 		return err
 	}
-	if len(failed) == 0 {
-		return nil
+	if len(failed) == 0 || l.leftBehind != nil {
+		return l.leftBehind
 	}
 
 	return resource.Waiting(v1beta1.ReasonServersBehind,

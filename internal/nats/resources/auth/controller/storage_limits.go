@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"sync"
 	"time"
 
 	"github.com/nats-io/jwt/v2"
@@ -91,16 +90,16 @@ func checkFit(previous, wanted, others, total storage) (refused bool, problem er
 // Such a server stores any account JWT. When it starts, it enables JetStream for an account only if the limits of all
 // accounts fit, and it never becomes ready if that fails for an account with streams. Clusters make no such check.
 type storageChecker struct {
-	cache  client.Reader
-	roster *resolver.Roster
-	// raising serializes the accounts that take more storage.
-	raising sync.Mutex
+	cache   client.Reader
+	rosters *rosters
+	// raising serializes the accounts of one NatsOperator that take more storage.
+	raising keyLocks
 	// limits saves decoding the JWT of every account for each of them.
 	limits *utilcache.LRUExpireCache
 }
 
-func newStorageChecker(cache client.Reader, roster *resolver.Roster) *storageChecker {
-	return &storageChecker{cache: cache, roster: roster, limits: utilcache.NewLRUExpireCache(limitsCacheSize)}
+func newStorageChecker(cache client.Reader, rosters *rosters) *storageChecker {
+	return &storageChecker{cache: cache, rosters: rosters, limits: utilcache.NewLRUExpireCache(limitsCacheSize)}
 }
 
 // reserve returns a problem if the limits in wanted do not fit, and keeps the previous limits in wanted if the new
@@ -120,8 +119,7 @@ func (c *storageChecker) reserve(
 		return release, nil
 	}
 	if raises {
-		c.raising.Lock()
-		release = c.raising.Unlock
+		release = c.raising.lock(s.Operator().String())
 	}
 
 	refused, problem := c.check(ctx, s, storageLimitsOf(previous), limits, connected)
@@ -156,7 +154,7 @@ func claimsInEffect(s *account.State) *jwt.AccountClaims {
 func (c *storageChecker) check(
 	ctx context.Context, s *account.State, previous, wanted storage, connected bool,
 ) (refused bool, err error) {
-	servers, err := c.roster.Servers(ctx)
+	servers, err := c.rosters.servers(ctx, s.Operator())
 	if err != nil || !connected {
 		return false, errNotConnected
 	}

@@ -8,11 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/leader"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
@@ -29,8 +31,7 @@ const (
 type unrevokedTracker struct {
 	records     pendingrevocation.Recorder
 	cache, live client.Reader
-	// lookup returns the servers' JWTs of an account.
-	lookup func(ctx context.Context, account string) resolver.Stored
+	rosters     *rosters
 	// period is the interval between two sweeps.
 	period time.Duration
 
@@ -89,7 +90,7 @@ func (t *unrevokedTracker) sweepOnce(ctx context.Context) (remaining int, err er
 	defer cancel()
 
 	records, err := t.records.List(ctx, t.live, v1beta1.KindNatsAccount, v1beta1.KindNatsUser)
-	s := sweep{unrevokedTracker: t, stored: map[string]resolver.Stored{}}
+	s := sweep{unrevokedTracker: t, stored: map[string]resolver.Stored{}, failing: sets.New[refs.ID]()}
 	for _, record := range records {
 		if !s.isSettled(ctx, record) {
 			remaining++
@@ -105,7 +106,10 @@ func (t *unrevokedTracker) sweepOnce(ctx context.Context) (remaining int, err er
 // A sweep asks the servers once for each account. Whatever it cannot read counts as not settled.
 type sweep struct {
 	*unrevokedTracker
+	// stored is keyed by the NatsOperator and the account's public key.
 	stored map[string]resolver.Stored
+	// failing has the NatsOperators whose servers are not asked again, so that they do not use up the sweep's time.
+	failing sets.Set[refs.ID]
 }
 
 // isSettled reports whether the recorded key is revoked on every server, or belongs to its object again.
@@ -165,7 +169,8 @@ func (s sweep) served(ctx context.Context, id refs.ID) (refs.Account, bool) {
 	if !view.Is(v1beta1.ConditionReady) || view.JWT == "" {
 		return view, false
 	}
-	return view, s.onEveryServer(ctx, view.Status.PublicKey, func(token string) bool { return token == view.JWT })
+	isCurrent := func(token string) bool { return token == view.JWT }
+	return view, s.onEveryServer(ctx, operator, view.Status.PublicKey, isCurrent)
 }
 
 // isRemoved reports whether the NatsOperator's own servers have deleted or disabled an account.
@@ -185,7 +190,7 @@ func (s sweep) isRemoved(ctx context.Context, key string, id refs.ID) bool {
 		return false
 	}
 
-	return s.onEveryServer(ctx, key, func(token string) bool {
+	return s.onEveryServer(ctx, &operator, key, func(token string) bool {
 		stored := claims.DecodeAccount(token, key)
 		disabled := stored != nil && stored.Limits.Conn == 0 && stored.Limits.LeafNodeConn == 0
 		return token == "" || disabled
@@ -193,12 +198,31 @@ func (s sweep) isRemoved(ctx context.Context, key string, id refs.ID) bool {
 }
 
 // onEveryServer reports whether every server replied with a JWT of the account that satisfies holds.
-func (s sweep) onEveryServer(ctx context.Context, account string, holds func(token string) bool) bool {
-	stored, known := s.stored[account]
-	if !known {
-		stored = s.lookup(ctx, account)
-		s.stored[account] = stored
+func (s sweep) onEveryServer(
+	ctx context.Context, operator *v1beta1.NatsOperator, account string, holds func(token string) bool,
+) bool {
+	id := refs.Of(operator)
+	key := id.String() + " " + account
+	stored, known := s.stored[key]
+	if !known && !s.failing.Has(id) {
+		stored = s.lookup(ctx, operator, account)
+		s.stored[key] = stored
+	}
+	if !stored.Complete {
+		s.failing.Insert(id)
 	}
 	return stored.Complete && len(stored.JWTs) > 0 &&
 		!slices.ContainsFunc(stored.JWTs, func(token string) bool { return !holds(token) })
+}
+
+// lookup returns the servers' JWTs of an account. The result is incomplete if some servers were left behind.
+func (s sweep) lookup(ctx context.Context, operator *v1beta1.NatsOperator, account string) (stored resolver.Stored) {
+	ctx, lease := memlimit.OpenFor(ctx, operator.Namespace)
+	defer lease.Release()
+
+	servers, err := s.rosters.servers(ctx, refs.Of(operator))
+	if err == nil && len(leftBehind(operator, servers)) == 0 {
+		stored, _ = servers.Lookup(ctx, account)
+	}
+	return stored
 }

@@ -61,7 +61,7 @@ func (r *shared) startUser(s *resource.Session, object *v1beta1.NatsUser) resour
 		r.expiry.setUser(refs.Of(object), expires, lifetime)
 	}
 	if key := object.Spec.PublicKey; key != "" && !isDeleting(object) {
-		h.Done = lock(r.claiming, key) // until the status records the key
+		h.Done = r.claiming.lock(u.accountID.String() + " " + key) // until the status records the key
 	}
 	return h
 }
@@ -201,7 +201,7 @@ func (u *userRun) admit(ctx context.Context, key string) error {
 		Users:       users.Items,
 		Revocations: u.Account.Status.Revocations,
 		Recorded:    len(u.Issued.Keys),
-		Capacity:    revocation.SafeCapacity(u.Claims, u.maxSize(ctx)),
+		Capacity:    revocation.SafeCapacity(u.Claims, u.maxSize(ctx, u.Account.Operator())),
 	}.AdmitUser(u.User, limits)
 }
 

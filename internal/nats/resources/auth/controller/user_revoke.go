@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/revocation"
@@ -52,7 +53,7 @@ func (u *userRun) finalize(ctx context.Context) error {
 func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
 	phase := u.phase(ctx)
 	if phase == revocation.Distributing || phase == revocation.Kicking {
-		if u.locksOutController(ctx) || u.isClusterGone(ctx) {
+		if u.locksOutController(ctx) || u.isClusterGone(ctx, u.Account.Operator()) {
 			phase = revocation.Abandoned // the account pushes the revocation when the user is created again
 		}
 	}
@@ -80,16 +81,16 @@ func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
 
 // locksOutController reports whether the system connection uses this user's Secret and no longer works.
 func (u *userRun) locksOutController(ctx context.Context) bool {
-	if u.User.Namespace != u.systemConnection.Namespace {
+	key, isFailing := u.failingConnection(ctx, u.Account.Operator())
+	if !isFailing || u.User.Namespace != key.Namespace {
 		return false
 	}
 	var connection natsv1beta1.NatsConnection
-	if err := u.cache.Get(ctx, u.systemConnection, &connection); err != nil {
+	if err := u.cache.Get(ctx, key, &connection); err != nil {
 		return false
 	}
-	_, err := u.roster.Servers(ctx)
 	name := connection.Spec.Credentials.SecretKeyRef.Name
-	return err != nil && name != "" && name == keys.CredentialsOf(u.User).Name
+	return name != "" && name == keys.CredentialsOf(u.User).Name
 }
 
 // reportJournal records that servers may still accept the journalled keys.
@@ -167,8 +168,48 @@ func (u *userRun) loadAccount(ctx context.Context) error {
 	return u.setAccount(ctx, object)
 }
 
+// phase returns the next step of the revocation of the journalled keys.
 func (u *userRun) phase(ctx context.Context) revocation.Phase {
-	return u.Phase(u.systemConnection.Name != "", u.hasServers(ctx))
+	// Without its account or NatsOperator, only the user's own status shows whether there was a connection.
+	distributed := findCondition(u.User.Status.Conditions, v1beta1.ConditionDistributed)
+	mayHaveServers := u.rosters.fallback.Name != "" || distributed.Reason != v1beta1.ReasonNoSystemConnection
+	if u.Account.Object == nil {
+		return u.Phase(mayHaveServers, false /* connected */)
+	}
+
+	id := u.Account.Operator()
+	operator, err := peekOperator(ctx, u.cache, id)
+	if err == nil {
+		mayHaveServers = u.rosters.connectionOf(operator).Name != ""
+	}
+
+	phase := u.Phase(mayHaveServers, u.hasServers(ctx, id))
+	if phase == revocation.Kicking && err == nil && u.isDistributedElsewhere(ctx, operator) {
+		return revocation.Distributing
+	}
+	return phase
+}
+
+// isDistributedElsewhere reports whether the account's Distributed condition may describe other servers than those
+// that must have the revocation, as it does just after the system connection has changed.
+func (u *userRun) isDistributedElsewhere(ctx context.Context, operator *v1beta1.NatsOperator) bool {
+	servers, err := u.rosters.servers(ctx, refs.Of(operator))
+	if err != nil {
+		return false // the condition describes the last servers that responded
+	}
+	if len(leftBehind(operator, servers)) > 0 {
+		return true
+	}
+
+	key := u.Account.Status.PublicKey
+	stored, err := servers.Lookup(ctx, key)
+	return err != nil || slices.ContainsFunc(stored.JWTs, func(token string) bool {
+		if token == u.Account.JWT || token == "" { // a server that lacks the account accepts none of its users
+			return false
+		}
+		other := claims.DecodeAccount(token, key)
+		return other == nil || !revocation.Covers(other.Revocations, u.User.Status.ReplacedKeys)
+	})
 }
 
 // pruneJournal clears the journal of a live user when the servers have the revocations, or after reporting that they
@@ -202,7 +243,7 @@ func (u *userRun) pruneJournal(ctx context.Context) error {
 
 // kick returns nil when every server reports that the revoked keys have no connection.
 func (u *userRun) kick(ctx context.Context) error {
-	servers, err := u.roster.Servers(ctx)
+	servers, err := u.rosters.servers(ctx, u.Account.Operator())
 	if err != nil {
 		return err
 	}

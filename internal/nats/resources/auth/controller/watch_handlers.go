@@ -37,7 +37,9 @@ func onChange[P client.Object](summary func(P) any) builder.Predicates {
 // operatorSummary returns what the accounts of a NatsOperator depend on.
 func operatorSummary(operator *v1beta1.NatsOperator) any {
 	system := operator.Status.SystemAccount
-	return []any{operator.Generation, operator.Status.JWT, system.PublicKey, system.JWT == ""}
+	connected := findCondition(operator.Status.Conditions, v1beta1.ConditionConnected)
+	hasLeftServers := connected.Reason == v1beta1.ReasonSystemConnectionChanged
+	return []any{operator.Generation, operator.Status.JWT, system.PublicKey, system.JWT == "", hasLeftServers}
 }
 
 // accountSummary returns what the ready users and importers of an account depend on. It omits the JWT, so that one

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
+	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
@@ -24,7 +24,9 @@ import (
 
 // addControllers registers one controller per kind. Watches cover the changes that need a prompt reaction. The retry
 // and resync periods cover the rest, including Secrets, which are never watched.
-func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Options, env resource.Env) error {
+func (r *shared) addControllers(
+	ctx context.Context, mgr ctrlmanager.Manager, workers controller.Options, env resource.Env,
+) error {
 	var (
 		operators      = &v1beta1.NatsOperatorList{}
 		users          = &v1beta1.NatsUserList{}
@@ -41,9 +43,7 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 			For(kind, builder.WithPredicates(filters...)).
 			Watches(&natsv1beta1.NatsReferenceGrant{}, handler.EnqueueRequestsFromMapFunc(byGrant))
 	}
-	complete := func(b *builder.Builder, reconciler reconcile.Reconciler) error {
-		return fairqueue.ByNamespace(workers).Complete(b, reconciler)
-	}
+	loops := loops{shared: r, env: env, workers: workers}
 
 	external := predicate.Or(manager.IgnoreStatusUpdates, predicate.NewPredicateFuncs(hasEmptyStatus))
 	controlAccount := func(kind client.Object, list client.ObjectList) *builder.Builder {
@@ -51,7 +51,9 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 			Watches(&v1beta1.NatsOperator{}, r.enqueueReferrers(list), onChange(operatorSummary)).
 			Watches(&v1beta1.NatsUser{}, enqueueRevokingAccount(refs.Of(kind).Kind), onChange(pendingRevocations)).
 			Watches(&v1beta1.NatsUser{}, enqueueRecordOwner(refs.Of(kind).Kind)).
-			WatchesRawSource(r.watchRoster(list))
+			WatchesRawSource(r.watchRosters(func(ctx context.Context, operator refs.ID) []reconcile.Request {
+				return r.requests(ctx, list, refs.To(operator))
+			}))
 	}
 
 	userController := control(&v1beta1.NatsUser{}, users, external, manager.IgnoreFirstFinalizer)
@@ -63,23 +65,24 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 	operatorController := control(&v1beta1.NatsOperator{}, operators).
 		Watches(&v1beta1.NatsSystemAccount{}, r.enqueueReferrers(operators)).
 		Watches(&v1beta1.NatsAccount{}, enqueueRecordOwner(v1beta1.KindNatsOperator)).
-		WatchesRawSource(r.watchRoster(operators))
-	operatorErr := complete(operatorController, loop(env, resource.Kind[*v1beta1.NatsOperator]{
+		WatchesRawSource(r.watchRosters(requestFor))
+	operatorErr := complete(ctx, loops, operatorController, resource.Kind[*v1beta1.NatsOperator]{
 		Object:       &v1beta1.NatsOperator{},
 		Start:        r.startOperator,
+		Forget:       r.rosters.forget,
 		ReadyReason:  v1beta1.ReasonSigned,
 		ReadyMessage: "The NATS operator and its system account are signed.",
-	}))
+	})
 
 	systemAccountController := controlAccount(&v1beta1.NatsSystemAccount{}, systemAccounts).
 		Watches(&v1beta1.NatsAccount{}, handler.EnqueueRequestsFromMapFunc(r.stepdownImporters),
 			onChange(accountSummary))
-	systemAccountErr := complete(systemAccountController,
-		loop(env, resource.Kind[client.Object]{Object: &v1beta1.NatsSystemAccount{}, Start: r.startAccount}))
+	systemAccountErr := complete(ctx, loops, systemAccountController,
+		resource.Kind[client.Object]{Object: &v1beta1.NatsSystemAccount{}, Start: r.startAccount})
 
 	accountController := controlAccount(&v1beta1.NatsAccount{}, accounts).
 		Watches(&v1beta1.NatsAccount{}, r.enqueueReferrers(accounts), onChange(accountSummary))
-	accountErr := complete(accountController, loop(env, resource.Kind[client.Object]{
+	accountErr := complete(ctx, loops, accountController, resource.Kind[client.Object]{
 		Object:    &v1beta1.NatsAccount{},
 		Start:     r.startAccount,
 		Finalizer: v1beta1.FinalizerDelete,
@@ -88,52 +91,59 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 			r.expiry.forget(id)
 			r.quotas.Set(quotaResource(id), nil)
 		},
-	}))
+	})
 
-	userErr := complete(userController, loop(env, resource.Kind[*v1beta1.NatsUser]{
+	userErr := complete(ctx, loops, userController, resource.Kind[*v1beta1.NatsUser]{
 		Object:    &v1beta1.NatsUser{},
 		Start:     r.startUser,
 		Finalizer: v1beta1.FinalizerRevoke,
 		Forget:    func(key client.ObjectKey) { r.expiry.forget(refs.ID{Kind: v1beta1.KindNatsUser, ObjectKey: key}) },
-	}))
+	})
 
 	operatorTrustController := control(&natsv1beta1.NatsOperatorTrust{}, operatorTrusts).
 		Watches(&v1beta1.NatsOperator{}, r.enqueueReferrers(operatorTrusts))
-	operatorTrustErr := complete(operatorTrustController, loop(env, resource.Kind[*natsv1beta1.NatsOperatorTrust]{
+	operatorTrustErr := complete(ctx, loops, operatorTrustController, resource.Kind[*natsv1beta1.NatsOperatorTrust]{
 		Object: &natsv1beta1.NatsOperatorTrust{},
 		Start:  startOperatorTrust,
-	}))
+	})
 
 	accountTrustController := control(&natsv1beta1.NatsAccountTrust{}, accountTrusts).
 		Watches(&v1beta1.NatsAccount{}, r.enqueueReferrers(accountTrusts))
-	accountTrustErr := complete(accountTrustController, loop(env, resource.Kind[*natsv1beta1.NatsAccountTrust]{
+	accountTrustErr := complete(ctx, loops, accountTrustController, resource.Kind[*natsv1beta1.NatsAccountTrust]{
 		Object: &natsv1beta1.NatsAccountTrust{},
 		Start:  startAccountTrust,
-	}))
+	})
 
 	return errors.Join(operatorErr, systemAccountErr, accountErr, userErr, operatorTrustErr, accountTrustErr)
 }
 
-// loop returns the reconciler of a kind.
-func loop[T client.Object](env resource.Env, kind resource.Kind[T]) reconcile.Reconciler {
+// loops has what the controllers of all kinds are built from.
+type loops struct {
+	shared  *shared
+	env     resource.Env
+	workers controller.Options
+}
+
+// complete builds the controller of a kind.
+func complete[T client.Object](ctx context.Context, l loops, b *builder.Builder, kind resource.Kind[T]) error {
 	kind.Name = refs.Of(kind.Object).Kind
 	kind.EventRules = eventRules
-	return resource.NewReconciler(env, kind)
+	queue := fairqueue.New(l.workers, l.shared.laneOf(ctx, kind.Name))
+	return queue.Complete(b, resource.NewReconciler(l.env, kind))
 }
 
-// watchRoster enqueues every object of one kind when the server roster changes.
-func (r *shared) watchRoster(kind client.ObjectList) source.Source {
-	changes := make(chan event.GenericEvent, 1)
-	r.rosterWatchers = append(r.rosterWatchers, changes)
-	all := func(ctx context.Context, _ client.Object) []reconcile.Request { return r.requests(ctx, kind) }
-	return source.Channel(changes, handler.EnqueueRequestsFromMapFunc(all))
+// watchRosters enqueues the objects that depend on a NatsOperator's servers when its roster changes.
+func (r *shared) watchRosters(dependents func(context.Context, refs.ID) []reconcile.Request) source.Source {
+	return source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
+		r.rosters.watch(func(ctx context.Context, operator refs.ID) {
+			for _, request := range dependents(ctx, operator) {
+				queue.Add(request)
+			}
+		})
+		return nil
+	})
 }
 
-func (r *shared) notifyRosterWatchers() {
-	for _, watcher := range r.rosterWatchers {
-		select {
-		case watcher <- event.GenericEvent{Object: &natsv1beta1.NatsConnection{}}:
-		default: // a notification is already pending
-		}
-	}
+func requestFor(_ context.Context, id refs.ID) []reconcile.Request {
+	return []reconcile.Request{{NamespacedName: id.ObjectKey}}
 }

@@ -51,6 +51,12 @@ func SystemAccountOf(operator *v1beta1.NatsOperator) ID {
 	return Target(operator, v1beta1.KindNatsSystemAccount, operator.Spec.SystemAccountRef)
 }
 
+// SystemConnectionOf returns the NatsConnection in a NatsOperator's spec, and reports whether there is one.
+func SystemConnectionOf(operator *v1beta1.NatsOperator) (id ID, isNamed bool) {
+	ref := operator.Spec.SystemConnectionRef
+	return Target(operator, natsv1beta1.KindNatsConnection, ref), ref.Name != ""
+}
+
 // Authorize returns a problem unless from may reference to.
 func Authorize(ctx context.Context, reader client.Reader, from client.Object, to ID) error {
 	referrer := grants.Referrer{Group: v1beta1.GroupVersion.Group, Kind: Of(from).Kind, Namespace: from.GetNamespace()}
@@ -58,6 +64,9 @@ func Authorize(ctx context.Context, reader client.Reader, from client.Object, to
 		referrer.Group = natsv1beta1.GroupVersion.Group
 	}
 	referent := grants.Referent{Group: v1beta1.GroupVersion.Group, Kind: to.Kind, Namespace: to.Namespace, Name: to.Name}
+	if to.Kind == natsv1beta1.KindNatsConnection {
+		referent.Group = natsv1beta1.GroupVersion.Group
+	}
 	admitted, err := grants.Admitted(ctx, reader, referrer, referent)
 	if err != nil {
 		return err
@@ -157,6 +166,9 @@ func IndexValues(object client.Object) (values []string) {
 func Targets(object client.Object) []ID {
 	switch o := object.(type) {
 	case *v1beta1.NatsOperator:
+		if connection, isNamed := SystemConnectionOf(o); isNamed {
+			return []ID{SystemAccountOf(o), connection}
+		}
 		return []ID{SystemAccountOf(o)}
 	case *v1beta1.NatsAccount, *v1beta1.NatsSystemAccount:
 		account := View(o)

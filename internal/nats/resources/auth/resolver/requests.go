@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/jwt/v2"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
@@ -34,10 +35,16 @@ func (s Stored) Count(token string) int {
 func (s *Servers) Lookup(ctx context.Context, account string) (Stored, error) {
 	var stored Stored
 	expected := s.fullResolvers()
+	var exhausted error
 	err := sysapi.Broadcast(ctx, s.conn, sysapi.ClaimsLookup(account), nil, func(data []byte) bool {
+		exhausted = memlimit.Keep(ctx, len(data))
+		if exhausted != nil {
+			return true
+		}
 		stored.JWTs = append(stored.JWTs, string(data))
 		return len(stored.JWTs) >= expected
 	})
+	err = cmp.Or(exhausted, err)
 	stored.Complete = err == nil && len(stored.JWTs) >= expected && len(s.Silent()) == 0
 	return stored, err
 }

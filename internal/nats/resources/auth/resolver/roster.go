@@ -18,9 +18,11 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 )
@@ -28,12 +30,31 @@ import (
 // ErrNotConfigured means that there is no system connection to use, as opposed to one that fails.
 var ErrNotConfigured = errors.New("no system connection")
 
+// ErrStopped means that the roster no longer polls.
+var ErrStopped = errors.New("the roster has stopped")
+
+const (
+	// maxRosterBytes bounds the memory for the servers that replies name. It is enough for several hundred.
+	maxRosterBytes = 192 << 10
+	// memberBytes estimates the memory of a member, without its name and ID.
+	memberBytes = 256
+)
+
+var errTooManyServers = errors.New("the replies name more servers than the controller can track")
+
 // Options configure a Roster.
 type Options struct {
+	// Connection is the NatsConnection that Connect uses.
+	Connection types.NamespacedName
 	// Connect returns the system account connection, or an error that wraps ErrNotConfigured.
 	Connect func(context.Context) (*nats.Conn, error)
 	// OnChange is called when a server joins, restarts, stops responding or leaves, and when the connection changes.
 	OnChange func()
+	// Earlier, if set, has the servers that another connection reached. If this connection reaches one of them, the
+	// others stay on the roster as if they had stopped responding.
+	Earlier *Servers
+	// Namespace is charged for the memory of the replies to a poll.
+	Namespace string
 	// Period is the interval between polls.
 	Period time.Duration
 	// Grace is how long a server stays on the roster after it stops responding and its peers drop their routes to it.
@@ -43,12 +64,14 @@ type Options struct {
 // A Roster polls the servers with STATSZ. It is safe for concurrent use.
 type Roster struct {
 	options Options
-	// polled is closed after the first poll.
+	// polled is closed after the first poll, or when the roster stops.
 	polled chan struct{}
 
 	mu      sync.Mutex
 	servers *Servers
 	err     error
+	// earlier is Options.Earlier until a server responds.
+	earlier *Servers
 }
 
 // A member is one server on the roster.
@@ -66,21 +89,25 @@ type member struct {
 
 // NewRoster returns a Roster, which the caller must start.
 func NewRoster(options Options) *Roster {
-	return &Roster{options: options, polled: make(chan struct{}), servers: &Servers{}}
+	return &Roster{options: options, polled: make(chan struct{}), servers: &Servers{}, earlier: options.Earlier}
 }
 
 // Start polls until ctx is cancelled.
 func (r *Roster) Start(ctx context.Context) error {
 	signal := sync.OnceFunc(func() { close(r.polled) })
+	defer signal()
+	defer r.store(nil, ErrStopped)
+
 	previous := ""
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		servers, err := r.poll(ctx)
-		r.mu.Lock()
-		r.servers = cmp.Or(servers, r.servers)
-		r.err = err
-		r.mu.Unlock()
+		if ctx.Err() != nil {
+			return
+		}
+
+		r.store(servers, err)
 		signal()
-		if state := fmt.Sprint(r.servers.processes(), err); state != previous && ctx.Err() == nil {
+		if state := fmt.Sprint(r.servers.processes(), err); state != previous {
 			previous = state
 			log.FromContext(ctx).Info("The server roster changed",
 				"servers", r.servers.Len(), "silent", r.servers.Silent(), "problem", err)
@@ -88,6 +115,24 @@ func (r *Roster) Start(ctx context.Context) error {
 		}
 	}, r.options.Period)
 	return nil
+}
+
+// store records the result of a poll. servers is nil after an error.
+func (r *Roster) store(servers *Servers, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.servers = cmp.Or(servers, r.servers)
+	r.err = err
+	if r.servers.Len() > 0 {
+		r.earlier = nil
+	}
+}
+
+// LastKnown returns the result of the latest successful poll, or else Options.Earlier.
+func (r *Roster) LastKnown() *Servers {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return cmp.Or(r.earlier, r.servers)
 }
 
 // Servers returns the result of the latest poll, and waits for the first one.
@@ -105,14 +150,6 @@ func (r *Roster) Servers(ctx context.Context) (*Servers, error) {
 	return r.servers, nil
 }
 
-// Lookup returns the JWTs that the servers store for an account. An error makes the result incomplete.
-func (r *Roster) Lookup(ctx context.Context, account string) (stored Stored) {
-	if servers, err := r.Servers(ctx); err == nil {
-		stored, _ = servers.Lookup(ctx, account)
-	}
-	return stored
-}
-
 // poll returns the next snapshot. A server that does not respond stays in it for the grace period.
 func (r *Roster) poll(ctx context.Context) (*Servers, error) {
 	conn, err := r.options.Connect(ctx)
@@ -120,7 +157,10 @@ func (r *Roster) poll(ctx context.Context) (*Servers, error) {
 		return nil, err
 	}
 
-	next := &Servers{conn: conn, members: map[string]member{}}
+	ctx, lease := memlimit.OpenFor(ctx, r.options.Namespace)
+	defer lease.Release()
+
+	next := &Servers{connection: r.options.Connection, conn: conn, members: map[string]member{}}
 	now := time.Now()
 	for name, known := range r.servers.members {
 		if r.err != nil { // the servers had no chance to respond while the connection was down
@@ -128,19 +168,20 @@ func (r *Roster) poll(ctx context.Context) (*Servers, error) {
 		}
 		if known.responding || now.Sub(known.lastSeen) < r.options.Grace {
 			known.responding = false
-			next.members[name] = known
+			next.put(name, known)
 		}
 	}
 
 	expected := 0
-	err = sysapi.Broadcast(ctx, next.conn, sysapi.Ping("STATSZ"), nil, func(data []byte) bool {
-		var stats reply
-		if stats.Parse(data) {
-			next.record(stats, now)
-			expected = max(expected, stats.Stats.ActiveServers)
-		}
-		return next.Len() >= expected && len(next.Silent()) == 0
+	err = next.collect(ctx, sysapi.Ping("STATSZ"), nil, func(stats reply) bool {
+		next.record(stats, now)
+		expected = max(expected, stats.Stats.ActiveServers)
+		return next.isOverfull() || (next.Len() >= expected && len(next.Silent()) == 0)
 	})
+	next.inherit(r.earlier, now)
+	if next.isOverfull() {
+		err = errTooManyServers
+	}
 	if err == nil && !maps.Equal(next.processes(), r.servers.processes()) {
 		err = next.findCacheResolvers(ctx)
 	}
@@ -148,6 +189,35 @@ func (r *Roster) poll(ctx context.Context) (*Servers, error) {
 		return nil, err
 	}
 	return next, nil
+}
+
+// put adds or replaces a member, unless the snapshot is too large.
+func (s *Servers) put(name string, server member) {
+	if old, known := s.members[name]; known {
+		s.size += len(server.id) - len(old.id)
+	} else {
+		s.size += memberBytes + len(name) + len(server.id)
+	}
+	if !s.isOverfull() {
+		s.members[name] = server
+	}
+}
+
+func (s *Servers) isOverfull() bool { return s.size > maxRosterBytes }
+
+// inherit adds the missing members of earlier, which may be nil, if both snapshots have a process in common.
+func (s *Servers) inherit(earlier *Servers, now time.Time) {
+	if earlier == nil || !s.IncludesAny(earlier.IDs(earlier.Len())) {
+		return
+	}
+
+	for name, server := range earlier.members {
+		if _, known := s.members[name]; !known {
+			server.responding = false
+			server.lastSeen = now
+			s.put(name, server)
+		}
+	}
 }
 
 // record adds the sender of a STATSZ reply and the peers that it has routes to.
@@ -160,7 +230,7 @@ func (s *Servers) record(stats reply, now time.Time) {
 	from.responding = true
 	from.lastSeen = now
 	from.jetStream = stats.Stats.JetStream
-	s.members[sender(stats)] = from
+	s.put(sender(stats), from)
 
 	for _, route := range stats.Stats.Routes {
 		if route.Name == "" {
@@ -170,7 +240,7 @@ func (s *Servers) record(stats reply, now time.Time) {
 		peer := s.members[name]
 		peer.lastSeen = now
 		peer.verdicts = cmp.Or(peer.verdicts, &sync.Map{})
-		s.members[name] = peer
+		s.put(name, peer)
 	}
 }
 

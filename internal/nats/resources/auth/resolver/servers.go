@@ -1,16 +1,20 @@
 package resolver
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/nats-io/nats.go"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
@@ -18,12 +22,37 @@ import (
 
 // Servers is an immutable snapshot of the roster. Servers are named cluster/server.
 type Servers struct {
-	conn    *nats.Conn
-	members map[string]member
+	connection types.NamespacedName
+	conn       *nats.Conn
+	members    map[string]member
+	// size estimates the memory of the members, in bytes.
+	size int
 }
+
+// Connection returns the NatsConnection that reaches the servers.
+func (s *Servers) Connection() types.NamespacedName { return s.connection }
 
 // Len returns the number of known servers.
 func (s *Servers) Len() int { return len(s.members) }
+
+// idLength is the length of a server ID, which is a public key.
+const idLength = 56
+
+// IDs returns the first IDs of the known processes, in order.
+func (s *Servers) IDs(limit int) []string {
+	ids := sets.New[string]()
+	for _, server := range s.members {
+		if server.id != "" && len(server.id) <= idLength {
+			ids.Insert(server.id)
+		}
+	}
+	return sets.List(ids)[:min(ids.Len(), limit)]
+}
+
+// IncludesAny reports whether a known process has one of the IDs.
+func (s *Servers) IncludesAny(ids []string) bool {
+	return sets.New(s.IDs(s.Len())...).HasAny(ids...)
+}
 
 // MaxPayload returns the size of the largest JWT that can be pushed, in bytes.
 func (s *Servers) MaxPayload() int { return int(s.conn.MaxPayload()) }
@@ -98,15 +127,28 @@ func sender(r reply) string { return path.Join(r.Server.Cluster, r.Server.Name) 
 func (s *Servers) gather(ctx context.Context, subject string, body []byte) (map[string]reply, error) {
 	awaited := sets.New(s.names(func(_ string, server member) bool { return server.responding })...)
 	replies := map[string]reply{}
-	err := sysapi.Broadcast(ctx, s.conn, subject, body, func(data []byte) bool {
-		var parsed reply
-		if parsed.Parse(data) {
-			replies[sender(parsed)] = parsed
-			awaited.Delete(sender(parsed))
-		}
+	err := s.collect(ctx, subject, body, func(parsed reply) bool {
+		replies[sender(parsed)] = parsed
+		awaited.Delete(sender(parsed))
 		return awaited.Len() == 0
 	})
 	return replies, err
+}
+
+// collect broadcasts a request, and passes each reply that names its server to receive until that returns true. The
+// replies are charged to the memory budget, and the first that exceeds it is an error.
+func (s *Servers) collect(ctx context.Context, subject string, body []byte, receive func(reply) bool) error {
+	var exhausted error
+	err := sysapi.Broadcast(ctx, s.conn, subject, body, func(data []byte) bool {
+		var parsed reply
+		err := memlimit.Unmarshal(ctx, data, &parsed)
+		if errors.Is(err, memlimit.ErrExhausted) {
+			exhausted = err
+			return true
+		}
+		return err == nil && parsed.Server.ID != "" && receive(parsed)
+	})
+	return cmp.Or(exhausted, err)
 }
 
 // Failures maps each server that did not confirm a request to the cause.

@@ -72,9 +72,9 @@ func Decide(account Account, pending []v1beta1.RevokedKey) Phase {
 	case account.Gone:
 		return last
 	// The record is enough for an account that cannot be signed: it takes effect if the account is signed again.
-	case (account.Unsigned || account.OperatorGone) && covers(account.Recorded, pending):
+	case (account.Unsigned || account.OperatorGone) && Covers(account.Recorded, pending):
 		return last
-	case !covers(account.Signed, pending):
+	case !Covers(account.Signed, pending):
 		return Revoking
 	case account.NoSystemConnection:
 		return last
@@ -84,7 +84,8 @@ func Decide(account Account, pending []v1beta1.RevokedKey) Phase {
 	return Kicking
 }
 
-func covers(list jwt.RevocationList, pending []v1beta1.RevokedKey) bool {
+// Covers reports whether a list revokes all of the keys.
+func Covers(list jwt.RevocationList, pending []v1beta1.RevokedKey) bool {
 	return lists.All(pending, func(key v1beta1.RevokedKey) bool { return list.IsRevoked(key.PublicKey, key.At.Time) })
 }
 

@@ -376,7 +376,7 @@ func (s *State) AddToArchive(archived []v1beta1.Revocation) []v1beta1.Revocation
 }
 
 // Phase returns the next step of the revocation of the journalled keys. Account must be the zero value only if it does
-// not exist. pushes is true if the controller has a name for its system connection, and connected if that exists.
+// not exist. pushes is true if the NatsOperator has a name for its system connection, and connected if that exists.
 func (s *State) Phase(pushes, connected bool) revocation.Phase {
 	// The controller removes a NatsAccount from the servers or reports it, but a system account always stays.
 	stays := pushes && s.User.Spec.AccountRef.Kind == v1beta1.KindNatsSystemAccount
