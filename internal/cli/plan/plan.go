@@ -266,6 +266,7 @@ func (p Planner) predict(ctx context.Context, object *Object, accepted client.Ob
 		object.Steps = append(defaultSteps(*object), object.Steps...)
 	}
 	object.Steps = append(object.Steps, p.previewAddresses(ctx, object, accepted)...)
+	object.Steps = append(object.Steps, p.previewSystemConnection(ctx, accepted)...)
 	object.Steps.Note(preview.Info, p.describeIsolation(ctx, accepted))
 	object.Steps.Note(preview.Caution, cautionOf(accepted))
 	p.commit.taken.add(object, accepted)
