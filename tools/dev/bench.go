@@ -62,6 +62,7 @@ var goals = map[string]float64{
 	"Pool/255 cpu-s":                         2,
 	"Pool/255 peak-MiB":                      179, // 70% of the chart's limit
 	"HostileGarage revoked-s":                10,
+	"HostileAuth revoked-s":                  10,
 	"Drift calls/drift-period":               300,
 	"Kubelets/3 idle-s/node":                 25,
 	"Kubelets/3 idle/loaded":                 1.2,
