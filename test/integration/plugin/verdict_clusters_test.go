@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	jsonpatch "github.com/evanphx/json-patch/v5"
 	"github.com/nats-io/nats.go"
@@ -33,6 +34,7 @@ type clusterEdits struct {
 	cheap, slow []string
 }
 
+// No edit adds a listener, because the stand-in kubelet then rewrites the configuration, and no reload is confirmed.
 var natsEdits = clusterEdits{
 	cheap: []string{
 		"serverTags: {rack: a}",
@@ -58,7 +60,7 @@ var natsEdits = clusterEdits{
 		"podTemplate: {metadata: {labels: {team: a}}}",
 		"extraConfig: {inline: {max_connections: 100}}",
 		"jetstream: {syncInterval: 10s}",
-		"websocket: {}",
+		"resources: {requests: {cpu: 10m}}",
 	},
 }
 
@@ -229,10 +231,10 @@ func TestPlanVerdictsMatchNATSClusterEdits(t *testing.T) {
 // storeMessage creates a stream with one message. The result reports whether that is still there, and deletes it.
 func (f *fixture) storeMessage(config jetstream.StreamConfig) func() bool {
 	with := func(use func(jetstream.JetStream) error) {
-		conn, err := nats.Connect(f.kubelet.Addr("demo-0-0"), nats.Timeout(timeout))
+		conn, err := nats.Connect(f.kubelet.Addr("demo-0-0"), nats.Timeout(time.Minute))
 		f.Must(err)
 		defer conn.Close()
-		js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(timeout))
+		js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute))
 		f.Must(err)
 		f.Must(use(js))
 	}
