@@ -1,5 +1,5 @@
 // Package s3api lists and deletes the objects of a Garage bucket. It uses only the signer of the AWS SDK.
-// The server can be a tenant's, so the client bounds replies, quotes none, and follows no redirect.
+// The server can be a tenant's, so the client bounds replies, quotes only S3 errors, and follows no redirect.
 package s3api
 
 import (
@@ -73,7 +73,7 @@ func (b Bucket) Delete(ctx context.Context, keys []string) error {
 	group.SetLimit(Connections)
 	for _, key := range keys {
 		group.Go(func() error {
-			_, err := b.send(ctx, http.MethodDelete, "/"+escape(key))
+			_, err := b.send(ctx, http.MethodDelete, "/"+strings.ReplaceAll(escape(key), "%2F", "/"))
 			return err
 		})
 	}
@@ -112,7 +112,31 @@ func (b Bucket) send(ctx context.Context, method, suffix string) ([]byte, error)
 	case method == http.MethodGet && response.StatusCode == http.StatusOK:
 		return io.ReadAll(io.LimitReader(response.Body, maxReplyBytes))
 	}
-	return nil, fmt.Errorf("HTTP status %d", response.StatusCode)
+	return nil, refusalOf(response)
+}
+
+// A RefusalError is a reply with an unexpected status.
+type RefusalError struct {
+	Status int
+	// Code and Message are empty unless the reply is an S3 error.
+	Code, Message string
+}
+
+// Error quotes the start of the server's text.
+func (e *RefusalError) Error() string {
+	if e.Code == "" {
+		return fmt.Sprint("HTTP status ", e.Status)
+	}
+	return fmt.Sprintf("HTTP status %d, %.200q", e.Status, e.Code+": "+e.Message)
+}
+
+func refusalOf(response *http.Response) error {
+	var reply struct {
+		XMLName       xml.Name `xml:"Error"`
+		Code, Message string
+	}
+	_ = xml.NewDecoder(io.LimitReader(response.Body, maxReplyBytes)).Decode(&reply) // any other reply has only a status
+	return &RefusalError{Status: response.StatusCode, Code: reply.Code, Message: reply.Message}
 }
 
 // sign adds an AWS Signature Version 4.
@@ -120,16 +144,7 @@ func (b Bucket) sign(ctx context.Context, request *http.Request) error {
 	emptyBody := fmt.Sprintf("%x", sha256.Sum256(nil))
 	request.Header.Set("X-Amz-Content-Sha256", emptyBody)
 
-	// Garage checks the signature against the path with plain slashes, even if the request escapes them.
-	canonical := request.Clone(ctx)
-	canonical.URL.RawPath = strings.ReplaceAll(escape(request.URL.Path), "%2F", "/")
-
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 	key := aws.Credentials{AccessKeyID: b.KeyID, SecretAccessKey: b.Secret}
-	if err := signer.SignHTTP(ctx, key, canonical, emptyBody, "s3", b.Region, time.Now()); err != nil {
-		return err
-	}
-
-	request.Header = canonical.Header
-	return nil
+	return signer.SignHTTP(ctx, key, request, emptyBody, "s3", b.Region, time.Now())
 }

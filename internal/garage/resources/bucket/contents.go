@@ -81,7 +81,7 @@ func (s *syncer) deleteContents(ctx context.Context, managers []v1beta1.GarageBu
 
 	region := s.Pool.RegionAt(ctx, s.Garage, s.Target.S3)
 	if region == "" {
-		return s.s3Failed()
+		return s.s3Failed(nil)
 	}
 
 	var err error
@@ -112,9 +112,15 @@ func (s *syncer) stillEmptying(hasDeleted bool) error {
 	return resource.Blocked(w).With(keepRest).After(emptyingPause)
 }
 
-func (s *syncer) s3Failed() *resource.Problem {
-	return resource.Blocked(gateS3.Closedf("The operator cannot delete the bucket's objects at %s.", s.Target.S3)).
-		With(wait.Do("Check the GarageCluster, and that NetworkPolicies let the operator reach this endpoint"), keepRest)
+// s3Failed returns the Problem of a failed S3 request. err is nil if the endpoint has not named its region.
+func (s *syncer) s3Failed(err error) *resource.Problem {
+	cause := fmt.Sprintf("The operator cannot delete the bucket's objects at %s", s.Target.S3)
+	remedy := "Check the GarageCluster, and that NetworkPolicies let the operator reach this endpoint"
+	if refusal, isRefused := errors.AsType[*s3api.RefusalError](err); isRefused {
+		cause += ": " + refusal.Error()
+		remedy = "Check the GarageCluster, and any proxy in front of this endpoint"
+	}
+	return resource.Blocked(gateS3.Closed(cause+".")).With(wait.Do(remedy), keepRest).Because(err)
 }
 
 // notEmpty returns the Problem of a deletion that has no consent to delete objects.
@@ -256,7 +262,7 @@ func (s *syncer) deleteObjects(ctx context.Context, objects s3api.Bucket) error 
 		after, _ := s.Inventory.LastDeleted(s.bucket)
 		keys, err := objects.List(ctx, after)
 		if err != nil {
-			return s.s3Failed().Because(err)
+			return s.s3Failed(err)
 		}
 		if err := s.CheckCurrent(ctx); err != nil { // the user may have stopped the deletion
 			return err
@@ -266,7 +272,7 @@ func (s *syncer) deleteObjects(ctx context.Context, objects s3api.Bucket) error 
 		}
 
 		if err := objects.Delete(ctx, keys); err != nil {
-			return s.s3Failed().Because(err)
+			return s.s3Failed(err)
 		}
 		s.Inventory.NoteDeleted(s.bucket, keys[len(keys)-1])
 	}
