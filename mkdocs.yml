@@ -145,6 +145,7 @@ nav:
       - Backup API: reference/backup-api.md
       - reference/kubectl-holdfast.md
       - reference/backup-format.md
+      - reference/s3-services.md
       - reference/rook-limits.md
       - reference/stability.md
       - reference/annotations.md

@@ -162,7 +162,7 @@ spec:
                         type: string
                       region:
                         description: region is the region that requests are signed
-                          for. Defaults to us-east-1. Garage's own default is garage.
+                          for. Defaults to the one that the service names.
                         maxLength: 64
                         minLength: 1
                         type: string

@@ -28,7 +28,7 @@ type servers struct {
 	natsTools bool
 	// natsPython selects a Python with nats-py, which the full tier uses as an application.
 	natsPython bool
-	// rclone selects stock rclone, with which the full tier restores a backup, and SeaweedFS as a destination.
+	// rclone selects stock rclone, with which the full tier restores a backup, and SeaweedFS and MinIO.
 	rclone bool
 	// traefik selects the ingress controller through which the full tier reaches Garage.
 	traefik bool
@@ -154,7 +154,8 @@ func (r *repo) integrationEnv(ctx context.Context, s servers) ([]string, error) 
 		env = append(env, "HOLDFAST_NATS_PYTHON="+program("nats-py", "python"))
 	}
 	if s.rclone {
-		env = append(env, "HOLDFAST_RCLONE="+program("rclone", "rclone"), "HOLDFAST_SEAWEEDFS="+program("seaweedfs", "weed"))
+		env = append(env, "HOLDFAST_RCLONE="+program("rclone", "rclone"), "HOLDFAST_SEAWEEDFS="+program("seaweedfs", "weed"),
+			"HOLDFAST_MINIO="+program("minio", "minio"))
 	}
 
 	if s.s3Clients {

@@ -195,6 +195,8 @@ func developerTools() []Tool {
 		{Name: "prometheus", Conda: conda("prometheus=2.34.0")},
 		{Name: "awscli", Conda: conda("awscli=2.36.47")},
 		{Name: "boto3", Conda: conda("boto3=1.43.107")},
+		// Later versions no longer need Content-MD5 to extend a lock.
+		{Name: "minio", Conda: conda("minio-server=2024.12.18.13.15.44")},
 		{Name: "nats-py", Conda: &Conda{
 			Packages: []string{"python=3.12.15", "pip"},
 			PyPI:     []string{"nats-py==2.17.0", "nkeys==0.2.1", "pynacl==1.6.2", "cffi==2.1.1"},

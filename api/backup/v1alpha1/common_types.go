@@ -90,7 +90,7 @@ type S3Bucket struct {
 	// +kubebuilder:validation:MaxLength=1024
 	// +kubebuilder:validation:Pattern=`^https?://[^@/?#\s]+(/[^@?#\s]*)?$`
 	Endpoint string `json:"endpoint,omitempty"`
-	// region is the region that requests are signed for. Defaults to us-east-1. Garage's own default is garage.
+	// region is the region that requests are signed for. Defaults to the one that the service names.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64

@@ -13,7 +13,7 @@ func (a *agent) copyIn(ctx context.Context) error {
 	cluster := a.Garage[0]
 	c := &buckets.Copy{
 		CopyOptions: a.Copy, Slots: a.slots, Done: &a.done, Total: &a.total, Bytes: &a.copied,
-		Source: buckets.NewClient(ctx, *a.Destination.S3), From: a.Destination.Bucket,
+		Source: buckets.Connect(ctx, *a.Destination.S3, a.Destination.Bucket), From: a.Destination.Bucket,
 		Target: buckets.NewClient(ctx, cluster.S3), To: cluster.Buckets[0].As,
 	}
 

@@ -20,6 +20,7 @@ func (a *agent) prune(ctx context.Context) error {
 	var failed error
 	if !a.Retention.KeepsAll() {
 		failed = a.repo.Prune(ctx, a.Task, time.Now(), &a.result)
+		a.result.KeepsVersions = a.repo.KeepsVersions()
 	}
 
 	catalog, err := a.listRuns(ctx)

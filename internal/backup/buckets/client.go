@@ -1,11 +1,10 @@
 // Package buckets backs up, verifies, restores and copies the objects of S3 buckets.
 //
-// It uses the AWS SDK for the buckets themselves. rclone hides multipart ETags, skips folder markers and adds
+// It uses the AWS SDK. rclone hides multipart ETags, skips folder markers and adds
 // metadata, so it could neither notice every change nor restore or copy a bucket exactly.
 package buckets
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,20 +12,18 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/aws/smithy-go/middleware"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
+	"github.com/holdfast-dev/holdfast/internal/backup/s3client"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // A Client reads and writes the buckets of one cluster.
@@ -34,7 +31,12 @@ type Client struct{ s3 *s3.Client }
 
 // NewClient returns a client. It makes no request.
 func NewClient(ctx context.Context, config task.S3) *Client {
-	return &Client{repository.NewS3(ctx, config)}
+	return &Client{s3client.New(ctx, config)}
+}
+
+// Connect is like NewClient, for a service whose region may be unknown.
+func Connect(ctx context.Context, config task.S3, bucket string) *Client {
+	return &Client{s3client.Connect(ctx, config, bucket, "")}
 }
 
 // list is like listUnordered, but fails unless the keys ascend.
@@ -112,46 +114,51 @@ func nextPage(ctx context.Context, pages *s3.ListObjectsV2Paginator) ([]task.Obj
 	return objects, nil
 }
 
-// get opens an object, and returns its size, ETag and headers. The body is nil if the object does not exist.
-func (c *Client) get(ctx context.Context, bucket, key string) (task.Object, io.ReadCloser, error) {
-	out, err := c.s3.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key})
+// encodings are the values of Accept-Encoding to try, until a reply has a length. Google Cloud Storage and Cloudflare
+// R2 unpack an object that is stored with gzip, unless the client accepts that encoding. Proxies compress other objects
+// if it does. Neither kind of reply has a length. If both lack one, a proxy has removed it, and the first was right.
+var encodings = []string{"identity", "gzip", "identity"}
+
+// get opens an object as it is stored, and returns its size, ETag and headers. The size is zero if the server gives
+// none. The body is nil if the object does not exist.
+func (c *Client) get(ctx context.Context, bucket, key string) (_ task.Object, _ io.ReadCloser, err error) {
+	var out *s3.GetObjectOutput
+	var reply recorder
+	for _, encoding := range encodings {
+		if out != nil {
+			_ = out.Body.Close()
+		}
+		out, err = c.s3.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key}, reply.accepting(encoding))
+		if err != nil || out.ContentLength != nil {
+			break
+		}
+	}
 	if _, deleted := errors.AsType[*types.NoSuchKey](err); deleted {
 		return task.Object{}, nil, nil
 	}
 	if err != nil {
 		return task.Object{}, nil, failure.Wrap(task.SourceFailed, err)
 	}
-	return objectOf(key, out.ContentLength, out.Metadata, out.ResultMetadata), out.Body, nil
+	return objectOf(key, out.ContentLength, reply.header), out.Body, nil
 }
 
 // head is like get. It returns nil if the object does not exist.
-func (c *Client) head(ctx context.Context, bucket, key string) (*task.Object, error) {
-	out, err := c.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &bucket, Key: &key})
+func (c *Client) head(ctx context.Context, bucket, key string) (_ *task.Object, err error) {
+	var out *s3.HeadObjectOutput
+	var reply recorder
+	for _, encoding := range encodings {
+		out, err = c.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &bucket, Key: &key}, reply.accepting(encoding))
+		if err != nil || out.ContentLength != nil {
+			break
+		}
+	}
 	if failure.Status(err) == http.StatusNotFound {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, failure.Wrap(task.SourceFailed, err)
 	}
-	return new(objectOf(key, out.ContentLength, out.Metadata, out.ResultMetadata)), nil
-}
-
-var keptHeaders = []string{
-	"cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "expires",
-	"x-amz-website-redirect-location",
-}
-
-func objectOf(key string, size *int64, metadata map[string]string, result middleware.Metadata) task.Object {
-	header := awsmiddleware.GetRawResponse(result).(*smithyhttp.Response).Header
-	object := task.Object{Key: key, ETag: header.Get("ETag"), Headers: map[string]string{}, Metadata: metadata}
-	object.Size = aws.ToInt64(size)
-	object.Modified, _ = http.ParseTime(header.Get("Last-Modified")) // Garage always sends it
-	for _, name := range keptHeaders {
-		if value := header.Get(name); value != "" {
-			object.Headers[name] = value
-		}
-	}
-	return object
+	return new(objectOf(key, out.ContentLength, reply.header)), nil
 }
 
 // digest reads an object, and returns it with its hash. It is zero if the object does not exist.
@@ -224,10 +231,23 @@ func (s Slots) start(ctx context.Context, group *errgroup.Group, key string, tra
 func (s Slots) startBySize(
 	ctx context.Context, group *errgroup.Group, object task.Object, transfer func() error,
 ) error {
-	if object.Size > smallSize {
-		return s.start(ctx, group, object.Key, transfer)
+	return s.occupy(ctx, group, weightOf(object), object.Key, transfer)
+}
+
+// run is like startBySize, but returns the transfer's result.
+func (s Slots) run(ctx context.Context, object task.Object, transfer func() error) error {
+	if err := s.free.Acquire(ctx, weightOf(object)); err != nil {
+		return err
 	}
-	return s.occupy(ctx, group, 1, object.Key, transfer)
+	defer s.free.Release(weightOf(object))
+	return transfer()
+}
+
+func weightOf(object task.Object) int64 {
+	if object.Size > smallSize {
+		return largeWeight
+	}
+	return 1
 }
 
 func (s Slots) occupy(
@@ -246,110 +266,25 @@ func (s Slots) occupy(
 	return nil
 }
 
-const (
-	// partSize is the size above which an object is uploaded in parts, each of which is buffered.
-	partSize = 8 << 20
-	// maxParts is S3's limit for one upload.
-	maxParts = 10_000
-	// abortTimeout bounds the cleanup of a failed upload, which also runs when the Job is stopping.
-	abortTimeout = 10 * time.Second
-)
+// partSize is the size above which an object is uploaded in parts, each of which is buffered.
+const partSize = 8 << 20
 
-// put writes an object. It calls check after it has read the body, just before the object becomes visible.
-func (c *Client) put(
-	ctx context.Context, bucket string, object task.Object, body io.Reader, check func() error,
-) (err error) {
-	if object.Size > partSize {
-		return failure.Wrap(task.SourceFailed, c.putParts(ctx, &bucket, object, body, check))
-	}
-
-	content := bytes.NewBuffer(make([]byte, 0, object.Size+bytes.MinRead))
-	if _, err := content.ReadFrom(body); err != nil {
-		return err
-	}
-	if err := check(); err != nil {
-		return err
-	}
-
-	_, err = c.s3.PutObject(ctx, &s3.PutObjectInput{
-		Bucket: &bucket, Key: &object.Key, Body: bytes.NewReader(content.Bytes()), Metadata: object.Metadata,
-	}, withHeaders(object))
-	return failure.Wrap(task.SourceFailed, err)
-}
-
-func (c *Client) putParts(
-	ctx context.Context, bucket *string, object task.Object, body io.Reader, check func() error,
-) (err error) {
-	client := c.s3
-	key := &object.Key
-	upload, err := client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{
-		Bucket: bucket, Key: key, Metadata: object.Metadata,
-	}, withHeaders(object))
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
-			defer cancel()
-			_, _ = client.AbortMultipartUpload(ctx, // the first error is the one to report
-				&s3.AbortMultipartUploadInput{Bucket: bucket, Key: key, UploadId: upload.UploadId})
-		}
-	}()
-
-	var parts []types.CompletedPart
-	size := max(partSize, object.Size/maxParts+1)
-	content := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
-	for number := int32(1); ; number++ {
-		content.Reset()
-		if _, err := io.CopyN(content, body, size); err != nil && !errors.Is(err, io.EOF) {
-			return err
-		}
-		if content.Len() == 0 {
-			break
-		}
-
-		part, err := client.UploadPart(ctx, &s3.UploadPartInput{
-			Bucket: bucket, Key: key, UploadId: upload.UploadId, PartNumber: &number, Body: bytes.NewReader(content.Bytes()),
-		})
-		if err != nil {
-			return err
-		}
-		parts = append(parts, types.CompletedPart{ETag: part.ETag, PartNumber: new(number)})
-	}
-	if err := check(); err != nil {
-		return err
-	}
-
-	_, err = client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
-		Bucket: bucket, Key: key, UploadId: upload.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
-	})
-	return err
-}
-
-// withHeaders sends the object's headers as they were received. The SDK's fields would parse some of them.
-func withHeaders(object task.Object) func(*s3.Options) {
-	return func(options *s3.Options) {
-		options.APIOptions = append(options.APIOptions, func(stack *middleware.Stack) error {
-			return stack.Build.Add(headerSetter(object.Headers), middleware.After)
-		})
+// upload returns the upload of an object. It calls check just before the object becomes visible.
+func (c *Client) upload(bucket string, object task.Object, check func() error) *s3client.Upload {
+	return &s3client.Upload{
+		Client: c.s3, Bucket: bucket, Key: object.Key, Size: object.Size, PartSize: partSize, Buffers: 1, Check: check,
+		Header: func([]byte) http.Header { return headerOf(object) },
 	}
 }
 
-// A headerSetter sets the headers of a request, and removes the SDK's default content type.
-type headerSetter map[string]string
-
-// ID implements middleware.BuildMiddleware.
-func (headerSetter) ID() string { return "ObjectHeaders" }
-
-// HandleBuild implements middleware.BuildMiddleware.
-func (headers headerSetter) HandleBuild(
-	ctx context.Context, in middleware.BuildInput, next middleware.BuildHandler,
-) (middleware.BuildOutput, middleware.Metadata, error) {
-	request := in.Request.(*smithyhttp.Request)
-	request.Header.Del("Content-Type")
-	for name, value := range headers {
-		request.Header.Set(name, value)
+// write runs an upload. If that has left out a header, the object exists, and the error names the header.
+func write(ctx context.Context, upload *s3client.Upload, body io.Reader) error {
+	if err := upload.From(ctx, body); err != nil {
+		return failure.Wrap(task.SourceFailed, err)
 	}
-	return next.HandleBuild(ctx, in)
+	if len(upload.Omitted) > 0 {
+		return failure.Final(failure.New(task.Differs, "its content was written, but Garage refuses the characters in %s",
+			msgfmt.Names(upload.Omitted)))
+	}
+	return nil
 }

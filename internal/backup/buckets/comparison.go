@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/overwrite"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 var (
@@ -19,8 +20,13 @@ var (
 
 	errAbsent       = failure.New(task.Differs, "the target does not have it")
 	errOtherContent = failure.New(task.Differs, "the target has other content for it")
-	errOtherHeaders = failure.New(task.Differs, "the target has other headers or metadata for it")
 )
+
+// otherHeaders returns the error for an object whose headers differ from those in the target.
+func otherHeaders(current, object task.Object) error {
+	return failure.New(task.Differs, "the target has other headers or metadata for it: %s",
+		msgfmt.Names(overwrite.OtherHeaders(current, object)))
+}
 
 // hasOnlyCopiedObjects reports whether each of the target's count objects is intact and the same as in the copy, as
 // after a restore that has failed. The restore then only adds objects. Any error leaves the decision to the user.
@@ -114,7 +120,7 @@ func (r *Restore) checkHeaders(ctx context.Context, object task.Object) error {
 	case current.Size != object.Size:
 		return errOtherContent
 	case !overwrite.HasSameHeaders(*current, object):
-		return errOtherHeaders
+		return otherHeaders(*current, object)
 	}
 	return nil
 }
@@ -130,7 +136,7 @@ func (r *Restore) checkContent(ctx context.Context, object task.Object) error {
 	case current.Digest != object.Digest:
 		return errOtherContent
 	case !overwrite.HasSameHeaders(current, object):
-		return errOtherHeaders
+		return otherHeaders(current, object)
 	}
 	return nil
 }

@@ -3,10 +3,9 @@ package buckets
 import (
 	"cmp"
 	"context"
+	"crypto/md5" //nolint:gosec // S3 defines ETags by it
 	"fmt"
-	"hash/maphash"
-	"iter"
-	"maps"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -14,15 +13,14 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/overwrite"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
-// sourceETag is the user metadata with an object's ETag at the source. It is set only if either side has the object in
-// parts, because the ETags then differ.
+// sourceETag is the user metadata with an object's ETag at the source. It is set only if the ETags differ, as for an
+// object in parts, or one that the source has encrypted with SSE-KMS.
 const sourceETag = "holdfast-source-etag"
 
 // featureTimeout bounds the requests of NotKept, whose result is only informative.
@@ -36,20 +34,13 @@ type Copy struct {
 	Slots          Slots
 	// Done and Total count the objects to copy or delete, and Bytes is the size of those that are copied.
 	Done, Total, Bytes *atomic.Int64
-}
 
-// A pass compares every key of both buckets. If it writes, it removes the differences instead of counting them.
-type pass struct {
-	*Copy
-	survey  overwrite.Survey
-	writes  bool
-	failed  losses
-	removed atomic.Int64
+	equal equalPairs
 }
 
 // Run compares, copies and compares again. It returns the last comparison, or nil if that has failed.
 func (c *Copy) Run(ctx context.Context) (*overwrite.Survey, error) {
-	before, err := c.compare(ctx)
+	before, err := c.compare(ctx, c.DryRun /* probesMissing */)
 	if err != nil {
 		return before, err
 	}
@@ -72,14 +63,14 @@ func (c *Copy) Run(ctx context.Context) (*overwrite.Survey, error) {
 		return nil, err
 	}
 
-	after, err := c.compare(ctx)
+	after, err := c.compare(ctx, true /* probesMissing */)
 	switch {
 	case err != nil:
 		return after, err
 	case after.IsEqual():
 		return after, nil
 	case copying.failed.count > 0:
-		return after, failure.New(task.Differs, "%w", copying.failed.describe("were not copied"))
+		return after, failure.New(task.Differs, "%w", copying.failed.describe("were not copied exactly"))
 	}
 
 	return after, failure.New(task.Differs,
@@ -87,87 +78,14 @@ func (c *Copy) Run(ctx context.Context) (*overwrite.Survey, error) {
 		after.Missing, after.Changed, after.Unreadable, after.Extra)
 }
 
-func (c *Copy) compare(ctx context.Context) (*overwrite.Survey, error) {
-	readOnly := &pass{Copy: c}
+func (c *Copy) compare(ctx context.Context, probesMissing bool) (*overwrite.Survey, error) {
+	readOnly := &pass{Copy: c, probesMissing: probesMissing}
 	return readOnly.run(ctx)
-}
-
-// run visits the source's keys, and then those that only the target has. It keeps only hashes of keys in memory.
-func (p *pass) run(ctx context.Context) (*overwrite.Survey, error) {
-	p.survey.Options = p.CopyOptions
-	var seen []uint64
-	seed := maphash.MakeSeed()
-	rememberAll := func(key string) bool {
-		seen = append(seen, maphash.String(seed, key))
-		return true
-	}
-	if err := p.visit(ctx, p.Source.listUnordered(ctx, p.From, ""), rememberAll); err != nil {
-		return nil, fmt.Errorf("bucket %s of the source: %w", p.From, err)
-	}
-
-	slices.Sort(seen)
-	isUnseen := func(key string) bool {
-		_, found := slices.BinarySearch(seen, maphash.String(seed, key))
-		return !found
-	}
-	if err := p.visit(ctx, p.Target.list(ctx, p.To, ""), isUnseen); err != nil {
-		return nil, err
-	}
-	p.survey.Unreadable = int64(p.failed.count)
-	return &p.survey, nil
-}
-
-// visit handles the selected keys in parallel. One that fails does not stop the others.
-func (p *pass) visit(ctx context.Context, listing iter.Seq2[task.Object, error], selects func(string) bool) error {
-	var group errgroup.Group
-	for listed, err := range listing {
-		if err == nil && selects(listed.Key) {
-			err = p.Slots.start(ctx, &group, listed.Key, func() error {
-				err := p.failed.retry(ctx, func() error { return p.handle(ctx, listed.Key) })
-				if err != nil {
-					p.failed.record(listed.Key, err)
-				}
-				return nil
-			})
-		}
-		if err != nil {
-			_ = group.Wait() // the transfers record their errors in p.failed
-			return err
-		}
-	}
-	_ = group.Wait() // as above
-	return ctx.Err()
-}
-
-// handle compares one key, and counts or resolves the difference.
-func (p *pass) handle(ctx context.Context, key string) error {
-	source, sourceErr := p.Source.head(ctx, p.From, key)
-	target, targetErr := p.Target.head(ctx, p.To, key)
-	if err := cmp.Or(sourceErr, targetErr); err != nil {
-		return err
-	}
-	if source == nil && target == nil { // this does not prove that both sides are equal
-		return failure.New(task.Corrupt, "it is listed, but was not found")
-	}
-
-	isSame, err := p.normalizeAndCompare(ctx, source, target)
-	if err != nil {
-		return failure.Wrap(task.SourceFailed, err)
-	}
-	if !p.writes {
-		p.survey.Count(source, target, isSame)
-		return nil
-	}
-	if isSame || !p.survey.Changes(source) {
-		return nil
-	}
-	err = p.resolve(ctx, source, target)
-	return failure.Wrap(task.SourceFailed, err)
 }
 
 // normalizeAndCompare reports whether two objects are the same, after it has removed from both the headers that may
 // differ. It reads the content only if the ETags do not show that it is the same.
-func (c *Copy) normalizeAndCompare(ctx context.Context, source, target *task.Object) (bool, error) {
+func (c *Copy) normalizeAndCompare(ctx context.Context, source, target *task.Object) (isSame bool, err error) {
 	if source == nil || target == nil {
 		return false, nil
 	}
@@ -185,9 +103,13 @@ func (c *Copy) normalizeAndCompare(ctx context.Context, source, target *task.Obj
 		return true, nil
 	}
 
-	original, sourceErr := c.Source.digest(ctx, c.From, source.Key)
-	copied, err := c.Target.digest(ctx, c.To, target.Key)
-	return original.Digest == copied.Digest, cmp.Or(sourceErr, err)
+	err = c.Slots.run(ctx, *source, func() error {
+		original, sourceErr := c.Source.digest(ctx, c.From, source.Key)
+		copied, err := c.Target.digest(ctx, c.To, target.Key)
+		isSame = original.Digest == copied.Digest
+		return cmp.Or(sourceErr, err)
+	})
+	return isSame, err
 }
 
 func (p *pass) resolve(ctx context.Context, source, target *task.Object) error {
@@ -196,7 +118,7 @@ func (p *pass) resolve(ctx context.Context, source, target *task.Object) error {
 		return err
 	}
 	if source != nil {
-		err = p.transfer(ctx, source.Key)
+		err = p.Slots.run(ctx, *source, func() error { return p.transfer(ctx, *source) })
 	} else {
 		err = p.remove(ctx, target.Key)
 	}
@@ -220,8 +142,9 @@ func (p *pass) remove(ctx context.Context, key string) error {
 	return err
 }
 
-func (p *pass) transfer(ctx context.Context, key string) error {
-	object, body, err := p.Source.get(ctx, p.From, key)
+// transfer copies the current version of an object that the source has listed.
+func (p *pass) transfer(ctx context.Context, listed task.Object) error {
+	object, body, err := p.Source.get(ctx, p.From, listed.Key)
 	if err != nil {
 		return err
 	}
@@ -229,26 +152,49 @@ func (p *pass) transfer(ctx context.Context, key string) error {
 		return nil
 	}
 	defer body.Close()
-
 	delete(object.Metadata, sourceETag)
-	hasParts := object.Size > partSize || strings.Contains(object.ETag, "-")
-	if hasParts {
-		metadata := map[string]string{sourceETag: object.ETag}
-		maps.Copy(metadata, object.Metadata)
-		object.Metadata = metadata
-	}
 
-	err = p.Target.put(ctx, p.To, object, body, func() error { // a client may have written the key meanwhile
-		current, err := p.Target.head(ctx, p.To, key)
+	counted := &countingReader{from: body}
+	expected := cmp.Or(object.Size, listed.Size)
+	upload := p.Target.upload(p.To, object, func() error {
+		if counted.size != expected {
+			return failure.Final(fmt.Errorf("the source has sent %d bytes for an object of %d", counted.size, expected))
+		}
+		current, err := p.Target.head(ctx, p.To, listed.Key) // a client may have written the key meanwhile
 		if err != nil {
 			return err
 		}
 		return p.survey.CheckReplace(current)
 	})
-	if err == nil {
-		p.Bytes.Add(object.Size)
+	upload.Size = expected
+	upload.Header = func(content []byte) http.Header {
+		header := headerOf(object)
+		if content == nil || object.ETag != etagOf(content) {
+			header.Set(metadataPrefix+sourceETag, object.ETag)
+		}
+		return header
 	}
-	return err
+	if err := write(ctx, upload, counted); err != nil {
+		return err
+	}
+	p.Bytes.Add(counted.size)
+	return nil
+}
+
+// etagOf returns the ETag that Garage gives an object that is written in one request.
+func etagOf(content []byte) string {
+	return fmt.Sprintf(`"%x"`, md5.Sum(content)) //nolint:gosec // see the import
+}
+
+type countingReader struct {
+	from io.Reader
+	size int64
+}
+
+func (r *countingReader) Read(p []byte) (int, error) {
+	n, err := r.from.Read(p)
+	r.size += int64(n)
+	return n, err
 }
 
 // NotKept names what the source has, or may have, beyond the current versions of its objects.

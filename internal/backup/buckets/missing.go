@@ -62,7 +62,8 @@ func (r *Restore) hasUpload(ctx context.Context, object task.Object) (bool, erro
 	case isListedAsDifferent(ctx, object, *current):
 		return false, nil
 	case !overwrite.HasSameHeaders(*current, object):
-		return false, failure.Final(errOtherHeaders) // another attempt would take the object for a client's
+		// Another attempt would take the object for a client's.
+		return false, failure.Final(otherHeaders(*current, object))
 	}
 	return true, nil
 }

@@ -251,5 +251,6 @@ func (r *Restore) upload(
 		return err
 	}
 	defer body.Close()
-	return r.Client.put(ctx, r.Target.As, object, body, func() error { return check(ctx, object) })
+	upload := r.Client.upload(r.Target.As, object, func() error { return check(ctx, object) })
+	return write(ctx, upload, body)
 }

@@ -435,5 +435,9 @@ func describePruning(result *task.Result, policy task.Retention) string {
 		message += fmt.Sprintf(" The value %.100q of %s has no effect on those.",
 			policy.Released, v1alpha1.AnnotationAcceptCopyLoss)
 	}
+	if result.KeepsVersions {
+		message += " The bucket is versioned, and keeps the pruned files. Only a lifecycle rule that expires noncurrent " +
+			"versions (NoncurrentVersionExpiration) frees their space."
+	}
 	return message
 }

@@ -47,7 +47,7 @@ var (
 // advice has the next action after each kind of failure that an agent can report.
 var advice = map[string]string{
 	v1alpha1.ReasonSourceFailed:      "Repair or exclude what status.missing names, and check that the Job can reach it",
-	v1alpha1.ReasonDestinationFailed: "Check the destination's address, credentials and free space",
+	v1alpha1.ReasonDestinationFailed: "Check the destination's endpoint, region, credentials and free space",
 	v1alpha1.ReasonWrongKey:          "Use the password of the earlier backups, or another prefix",
 	v1alpha1.ReasonCorrupt:           "Back up again or restore another run, and check the destination's storage",
 	v1alpha1.ReasonDiffers:           "Check the targets in status.missing before you start their clients",

@@ -57,6 +57,15 @@ func Status(err error) int {
 	return 0
 }
 
+// Code returns the S3 error code of the response that caused err, or "".
+func Code(err error) string {
+	var response interface{ ErrorCode() string }
+	if errors.As(err, &response) {
+		return response.ErrorCode()
+	}
+	return ""
+}
+
 var retryDelays = []time.Duration{200 * time.Millisecond, time.Second, 4 * time.Second, 15 * time.Second}
 
 // Retry calls attempt until it succeeds or fails permanently, at most five times within about 20 seconds.

@@ -2,7 +2,6 @@
 package overwrite
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -92,8 +91,27 @@ func NeedsUpload(
 }
 
 // HasSameHeaders compares the size, the headers and the user metadata.
-func HasSameHeaders(a, b task.Object) bool {
-	return a.Size == b.Size && maps.Equal(a.Headers, b.Headers) && maps.Equal(a.Metadata, b.Metadata)
+func HasSameHeaders(a, b task.Object) bool { return a.Size == b.Size && len(OtherHeaders(a, b)) == 0 }
+
+// OtherHeaders returns the sorted names of the headers and of the user metadata that differ. An empty header means the
+// same as none, but empty metadata does not.
+func OtherHeaders(a, b task.Object) (names []string) {
+	for _, object := range []task.Object{a, b} {
+		for name := range object.Headers {
+			if a.Headers[name] != b.Headers[name] {
+				names = append(names, name)
+			}
+		}
+		for name := range object.Metadata {
+			first, isInFirst := a.Metadata[name]
+			second, isInSecond := b.Metadata[name]
+			if first != second || isInFirst != isInSecond {
+				names = append(names, "x-amz-meta-"+name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // Lists reports whether the conflicts include another. An expiry is a new conflict once less than half of the messages

@@ -208,7 +208,7 @@ func (r *Repository) Holder(ctx context.Context) (string, error) {
 // Folders returns the folders with a catalog that are the given number of levels below one. Their names are not
 // encrypted.
 func (r *Repository) Folders(ctx context.Context, below string, levels int) ([]string, error) {
-	names, err := r.listStored(ctx, below)
+	names, err := r.files.list(ctx, below)
 	isForeign := below != "" && errors.Is(err, syscall.EACCES) // such as lost+found
 	if isForeign || errors.Is(err, syscall.ENOTDIR) {
 		return nil, nil

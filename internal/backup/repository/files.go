@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/md5" //nolint:gosec // S3 defines this checksum
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -17,15 +16,10 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/rclone/rclone/backend/crypt"
 	"github.com/rclone/rclone/fs"
-	rclonehash "github.com/rclone/rclone/fs/hash"
-	"github.com/rclone/rclone/fs/object"
-	"github.com/rclone/rclone/fs/walk"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
@@ -78,12 +72,8 @@ func (r *Repository) put(ctx context.Context, name string, size, maxSize int64, 
 		storedSize = r.cipher.EncryptedSize(maxSize)
 		body, err = r.cipher.EncryptData(body)
 	}
-	if r.IsVolume() {
-		body = &flusher{from: body, file: path.Join(r.files.Root(), r.stored(name))}
-		storedSize = unknownSize
-	}
 	if err == nil {
-		err = r.upload(ctx, name, storedSize, body)
+		err = r.files.put(ctx, r.stored(name), storedSize, body)
 	}
 
 	sourceErr := digester.err.Load()
@@ -96,30 +86,6 @@ func (r *Repository) put(ctx context.Context, name string, size, maxSize int64, 
 		return task.Digest{}, failure.Wrap(task.SourceFailed, io.ErrUnexpectedEOF)
 	}
 	return digester.Digest(), nil
-}
-
-// multipartSize is the size from which a file is uploaded in parts, each of which rclone gives a checksum.
-const multipartSize = 8 << 20
-
-// upload buffers a smaller file, because its checksum is a header. The size can be an estimate: rclone derives only the
-// size of the parts from it, and the smallest parts suffice for 48 GiB.
-func (r *Repository) upload(ctx context.Context, name string, size int64, body io.Reader) error {
-	sums := map[rclonehash.Type]string{}
-	if size != unknownSize && size < multipartSize {
-		content := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
-		if _, err := content.ReadFrom(io.LimitReader(body, multipartSize)); err != nil {
-			return err
-		}
-		size = int64(content.Len())
-		if size < multipartSize {
-			sums[rclonehash.MD5] = fmt.Sprintf("%x", md5.Sum(content.Bytes())) //nolint:gosec // see the import
-			body = content
-		} else {
-			body = io.MultiReader(content, body)
-		}
-	}
-	_, err := r.files.Put(ctx, body, object.NewStaticObjectInfo(r.stored(name), time.Now(), size, true, sums, nil))
-	return err
 }
 
 const (
@@ -274,11 +240,7 @@ var errMissing = errors.New("the file is missing")
 
 // open opens a file in one attempt. A missing file is task.Corrupt and errMissing.
 func (r *Repository) open(ctx context.Context, name string) (io.ReadCloser, error) {
-	var body io.ReadCloser
-	file, err := r.files.NewObject(ctx, r.stored(name))
-	if err == nil {
-		body, err = file.Open(ctx)
-	}
+	body, err := r.files.open(ctx, r.stored(name), 0)
 	if err == nil && r.cipher != nil {
 		body, err = r.cipher.DecryptData(body)
 	}
@@ -303,8 +265,7 @@ func readError(name string, err error) error {
 }
 
 func isNotFound(err error) bool {
-	var coded interface{ ErrorCode() string }
-	if errors.As(err, &coded) && coded.ErrorCode() == "NoSuchBucket" {
+	if failure.Code(err) == "NoSuchBucket" {
 		return false
 	}
 	return errors.Is(err, fs.ErrorObjectNotFound) || errors.Is(err, os.ErrNotExist) ||
@@ -395,10 +356,7 @@ func (r *Repository) read(ctx context.Context, name string) (data []byte, err er
 func (r *Repository) remove(ctx context.Context, name string) error {
 	defer r.visited.Add(1)
 	return failure.Retry(ctx, func() error {
-		file, err := r.files.NewObject(ctx, r.stored(name))
-		if err == nil {
-			err = file.Remove(ctx)
-		}
+		err := r.files.remove(ctx, r.stored(name))
 		if isNotFound(err) {
 			return nil
 		}
@@ -410,7 +368,7 @@ func (r *Repository) remove(ctx context.Context, name string) error {
 func (r *Repository) list(ctx context.Context, folder string) (names []string, err error) {
 	var stored []string
 	err = failure.Retry(ctx, func() error {
-		stored, err = r.listStored(ctx, r.stored(folder))
+		stored, err = r.files.list(ctx, r.stored(folder))
 		return destinationError("listing", folder, err)
 	})
 	for _, name := range stored {
@@ -422,20 +380,7 @@ func (r *Repository) list(ctx context.Context, folder string) (names []string, e
 	return names, err
 }
 
-func (r *Repository) listStored(ctx context.Context, folder string) ([]string, error) {
-	if r.IsVolume() {
-		return listDirectory(path.Join(r.files.Root(), folder))
-	}
-	entries, err := r.files.List(ctx, folder)
-	if errors.Is(err, fs.ErrorDirNotFound) {
-		bucket, _, _ := strings.Cut(r.files.Root(), "/")
-		return nil, fmt.Errorf("the bucket %s does not exist", bucket) // S3 has no other reason for this error
-	}
-	return lists.Map(entries, func(entry fs.DirEntry) string { return path.Base(entry.Remote()) }), err
-}
-
-// listDirectory does without rclone, which lists what it cannot read as absent. A prune would then remove the objects
-// that an unreadable run needs.
+// listDirectory returns the names in a directory. A missing one is empty.
 func listDirectory(directory string) ([]string, error) {
 	entries, err := os.ReadDir(directory)
 	if errors.Is(err, os.ErrNotExist) {
@@ -453,22 +398,7 @@ func (r *Repository) walk(ctx context.Context, folder string, visit func(name st
 		}
 	}
 
-	err := failure.Retry(ctx, func() error {
-		if r.IsVolume() {
-			return walkDirectory(r.files.Root(), r.stored(folder), found)
-		}
-		const (
-			unfiltered = true
-			anyDepth   = -1
-		)
-		root := r.stored(folder)
-		return walk.ListR(ctx, r.files, root, unfiltered, anyDepth, walk.ListObjects, func(entries fs.DirEntries) error {
-			for _, entry := range entries {
-				found(entry.Remote(), entry.Size())
-			}
-			return nil
-		})
-	})
+	err := failure.Retry(ctx, func() error { return r.files.walk(ctx, r.stored(folder), found) })
 	return destinationError("listing", folder, err)
 }
 

@@ -2,59 +2,17 @@ package repository
 
 import (
 	"context"
-	"crypto/x509"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	awsconfig "github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/rclone/rclone/fs"
-	"github.com/rclone/rclone/fs/fshttp"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/s3client"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
-
-// NewS3 returns a client for what rclone cannot do.
-func NewS3(ctx context.Context, config task.S3) *s3.Client {
-	ctx, settings := fs.AddConfig(ctx)
-	settings.HTTPProxy = config.Proxy
-	settings.Transfers = SmallTransfers // it determines how many connections stay open
-	// This transport times out when a connection stalls, however long the transfer takes.
-	client := fshttp.NewClientCustom(ctx, func(transport *http.Transport) {
-		transport.DisableCompression = true
-		if config.CA != nil {
-			transport.TLSClientConfig.RootCAs = x509.NewCertPool()
-			transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(config.CA)
-		}
-	})
-
-	return s3.New(s3.Options{
-		BaseEndpoint: &config.Endpoint, Region: config.Region, UsePathStyle: !config.VirtualHosted,
-		Credentials:                credentialsOf(ctx, config),
-		Retryer:                    aws.NopRetryer{}, // whole transfers are retried
-		HTTPClient:                 client,
-		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
-		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
-	})
-}
-
-// credentialsOf returns the keys in config, or those of the Pod. A failure to find these fails each request.
-func credentialsOf(ctx context.Context, config task.S3) aws.CredentialsProvider {
-	if !config.PodIdentity {
-		return credentials.NewStaticCredentialsProvider(config.AccessKeyID, config.SecretAccessKey, "")
-	}
-
-	found, err := awsconfig.LoadDefaultConfig(ctx, awsconfig.WithDefaultRegion(config.Region))
-	if err != nil {
-		return aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return aws.Credentials{}, err })
-	}
-	return found.Credentials
-}
 
 // A lock is the retention of a file. It is zero if the file has none.
 type lock struct {
@@ -63,21 +21,21 @@ type lock struct {
 }
 
 func (r *Repository) locate(name string) (bucket, key *string) {
-	first, rest, _ := strings.Cut(r.files.Root()+"/"+r.stored(name), "/")
-	return &first, &rest
+	return &r.bucket.bucket, new(r.bucket.prefix + r.stored(name))
 }
 
 func (r *Repository) lockOf(ctx context.Context, name string) (found lock, err error) {
-	if r.locks == nil {
+	if !r.hasLocks {
 		return found, nil
 	}
 	bucket, key := r.locate(name)
 	err = failure.Retry(ctx, func() error {
-		out, err := r.locks.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: bucket, Key: key})
+		out, err := r.bucket.client.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: bucket, Key: key})
 		if err == nil && out.Retention != nil {
 			found = lock{mode: out.Retention.Mode, until: aws.ToTime(out.Retention.RetainUntilDate)}
 		}
-		if isGone(err) {
+		// For a file without retention, MinIO has this code with status 400. Other services answer 404.
+		if isGone(err) || failure.Code(err) == "NoSuchObjectLockConfiguration" {
 			return nil
 		}
 		return destinationError("reading the retention of", name, err)
@@ -107,9 +65,9 @@ func (d *Draft) Extend(ctx context.Context, upkeep *task.Upkeep, names ...string
 	for _, name := range names {
 		bucket, key := d.locate(name)
 		err := failure.Retry(ctx, func() error {
-			_, err := d.locks.PutObjectRetention(ctx, &s3.PutObjectRetentionInput{
+			_, err := d.bucket.client.PutObjectRetention(ctx, &s3.PutObjectRetentionInput{
 				Bucket: bucket, Key: key, Retention: &types.ObjectLockRetention{Mode: d.lock.mode, RetainUntilDate: &until},
-			})
+			}, s3client.WithMD5)
 			return err
 		})
 

@@ -1,4 +1,4 @@
-// Package repository stores backup runs in an S3 bucket or a directory, through rclone's backends and cipher.
+// Package repository stores backup runs in an S3 bucket or a directory, in a form that rclone can read and decrypt.
 // docs/reference/backup-format.md describes the layout.
 //
 // A copy of a stream or bucket exists once its record in the catalog does. A backup writes the record last, and a prune
@@ -14,25 +14,15 @@ package repository
 
 import (
 	"context"
-	"crypto/x509"
-	"errors"
 	"fmt"
-	"os"
-	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/rclone/rclone/backend/crypt"
-	_ "github.com/rclone/rclone/backend/local" // registers the backend
-	_ "github.com/rclone/rclone/backend/s3"    // registers the backend
 	"github.com/rclone/rclone/fs"
 	"github.com/rclone/rclone/fs/config/configmap"
 	"github.com/rclone/rclone/fs/config/obscure"
@@ -52,11 +42,13 @@ const (
 
 // A Repository is the folder of one schedule. Its methods take paths as they are before encryption.
 type Repository struct {
-	files fs.Fs
+	files store
 	// cipher is nil without encryption.
 	cipher *crypt.Cipher
-	// locks is nil without Object Lock.
-	locks *s3.Client
+	// bucket is the same as files, or nil for a PVC.
+	bucket *bucketStore
+	// hasLocks is true with Object Lock.
+	hasLocks bool
 	// volume is the mount point of a PVC, or "" for S3.
 	volume      string
 	scratch     string
@@ -77,10 +69,9 @@ func Open(ctx context.Context, destination task.Destination, scratch string) (*R
 func (r *Repository) connect(ctx context.Context, destination task.Destination) error {
 	var err error
 	if destination.S3 != nil {
-		r.files, err = openS3(ctx, destination, r.scratch)
-		if destination.ObjectLock {
-			r.locks = NewS3(ctx, *destination.S3)
-		}
+		r.bucket, err = openBucket(ctx, destination)
+		r.files = r.bucket
+		r.hasLocks = destination.ObjectLock
 	} else {
 		r.files, err = openVolume(ctx, destination)
 	}
@@ -95,50 +86,6 @@ func (r *Repository) connect(ctx context.Context, destination task.Destination) 
 		}
 	}
 	return r.checkKey(ctx)
-}
-
-func openVolume(ctx context.Context, destination task.Destination) (fs.Fs, error) {
-	if _, err := os.Stat(destination.Directory); err != nil {
-		return nil, err
-	}
-	settings := configmap.Simple{"no_preallocate": "true", "no_check_updated": "true"}
-	return openBackend(ctx, "local", filepath.Join(destination.Directory, destination.Path), settings)
-}
-
-func openS3(ctx context.Context, destination task.Destination, scratch string) (fs.Fs, error) {
-	ctx, config := fs.AddConfig(ctx)
-	config.LowLevelRetries = 2
-	config.Transfers = SmallTransfers // it determines how many connections stay open
-	service := destination.S3
-	config.HTTPProxy = service.Proxy
-	if service.CA != nil {
-		if !x509.NewCertPool().AppendCertsFromPEM(service.CA) { // rclone would exit
-			return nil, errors.New("its CA bundle has no certificate in PEM format")
-		}
-		config.CaCert = []string{filepath.Join(scratch, "destination-ca.pem")}
-		if err := os.WriteFile(config.CaCert[0], service.CA, 0o600); err != nil {
-			return nil, err
-		}
-	}
-
-	settings := configmap.Simple{
-		"provider": "Other", "endpoint": service.Endpoint, "region": service.Region,
-		"access_key_id": service.AccessKeyID, "secret_access_key": service.SecretAccessKey,
-		"env_auth":         strconv.FormatBool(service.PodIdentity),
-		"force_path_style": strconv.FormatBool(!service.VirtualHosted), "upload_concurrency": "2",
-		// One request per object is enough, because verification reads the data back.
-		"no_check_bucket": "true", "no_head": "true", "no_head_object": "true",
-		"upload_cutoff": fs.SizeSuffix(multipartSize).String(),
-	}
-	if !destination.AsOf.IsZero() {
-		settings["version_at"] = destination.AsOf.UTC().Format(time.RFC3339)
-	}
-	return openBackend(ctx, "s3", path.Join(destination.Bucket, destination.Path), settings)
-}
-
-func openBackend(ctx context.Context, name, root string, settings configmap.Simple) (fs.Fs, error) {
-	backend := fs.MustFind(name)
-	return backend.NewFs(ctx, name, root, fs.ConfigMap(backend.Prefix, backend.Options, "", settings))
 }
 
 // newCipher uses the defaults of the crypt backend, so that stock rclone needs only the password.
@@ -156,7 +103,7 @@ var encryptedCatalog = regexp.MustCompile(`^[0-9a-v]{26}$`)
 
 // checkKey fails if the folder has runs, but none under this key. They would otherwise look like an empty repository.
 func (r *Repository) checkKey(ctx context.Context) error {
-	names, err := r.listStored(ctx, "")
+	names, err := r.files.list(ctx, "")
 	switch {
 	case err != nil:
 		return err
@@ -206,6 +153,9 @@ func (r *Repository) CanStore(name string) bool {
 			return false
 		}
 	}
+	if strings.ContainsAny(name, "\ufffe\uffff") { // the XML of a listing cannot express these
+		return false
+	}
 	if version.Match(name) { // the cipher moves such a suffix, and does not always put it back
 		if plain, _ := r.plain(r.stored(name)); plain != name {
 			return false
@@ -227,6 +177,9 @@ func isPortable(segment string) bool {
 
 // IsVolume reports whether the destination is a PVC.
 func (r *Repository) IsVolume() bool { return r.volume != "" }
+
+// KeepsVersions reports whether the bucket has kept a removed file as an earlier version.
+func (r *Repository) KeepsVersions() bool { return r.bucket != nil && r.bucket.keepsVersions.Load() }
 
 // Visited returns the number of files that were listed or removed.
 func (r *Repository) Visited() int64 { return r.visited.Load() }

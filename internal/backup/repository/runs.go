@@ -54,7 +54,7 @@ func (r *Repository) Begin(ctx context.Context, t task.Task, planned []task.Item
 	if err != nil {
 		return d, err
 	}
-	if r.locks != nil && d.lock.until.IsZero() {
+	if r.hasLocks && d.lock.until.IsZero() {
 		return d, failure.New(task.DestinationFailed, "objectLock is set, but the bucket has no default retention")
 	}
 	d.earlier, err = r.Catalog(ctx)

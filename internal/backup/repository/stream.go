@@ -8,8 +8,6 @@ import (
 	"io"
 	"sync/atomic"
 
-	"github.com/rclone/rclone/fs"
-
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
@@ -33,18 +31,14 @@ func (w countedWriter) Write(p []byte) (int, error) {
 // Stream passes a file to use without a local copy, and continues the download after a lost connection. The content is
 // checked only when Stream returns. An error of the file takes precedence over that of use, which it may have caused.
 func (r *Repository) Stream(ctx context.Context, name string, expected task.Digest, use func(io.Reader) error) error {
-	file, err := r.files.NewObject(ctx, r.stored(name)) // this makes no request to S3
-	if err != nil {
-		return readError(name, err)
-	}
-
 	stored, pipe := io.Pipe()
 	defer stored.Close()
 	stop := context.AfterFunc(ctx, func() { pipe.CloseWithError(ctx.Err()) })
 	defer stop()
-	go func() { pipe.CloseWithError(copyResuming(ctx, pipe, file)) }()
+	go func() { pipe.CloseWithError(r.copyResuming(ctx, pipe, name)) }()
 
 	var body io.Reader = stored
+	var err error
 	if r.cipher != nil {
 		body, err = r.cipher.DecryptData(stored)
 	}
@@ -59,15 +53,14 @@ func (r *Repository) Stream(ctx context.Context, name string, expected task.Dige
 }
 
 // copyResuming copies a stored file. It gives up when its retries in a row have not advanced.
-func copyResuming(ctx context.Context, to io.Writer, file fs.Object) error {
+func (r *Repository) copyResuming(ctx context.Context, to io.Writer, name string) error {
 	var offset int64
 	isDone := false
 	advance := func() error {
-		var options []fs.OpenOption
-		if offset > 0 {
-			options = append(options, &fs.RangeOption{Start: offset, End: -1})
+		body, err := r.files.open(ctx, r.stored(name), offset)
+		if isNotFound(err) {
+			return failure.Final(err)
 		}
-		body, err := file.Open(ctx, options...)
 		if err != nil {
 			return err
 		}

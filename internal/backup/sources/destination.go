@@ -23,9 +23,6 @@ var gateDestination = wait.Gate{
 	Name: "DestinationReady", Patience: resource.Patience, Reason: v1alpha1.ReasonDestinationNotReady,
 }
 
-// defaultRegion applies to an S3 destination that names none.
-const defaultRegion = "us-east-1"
-
 // missing returns the problem of a Secret or PVC that a spec names. Only a schedule's spec can be edited.
 func (a Access) missing(format string, args ...any) error {
 	remedy := "Create it, or correct its name in the schedule"
@@ -62,7 +59,7 @@ func (a Access) Destination(ctx context.Context, spec v1alpha1.Destination, fold
 		failure = a.readLocal(ctx, "PVC", claim, &corev1.PersistentVolumeClaim{})
 	} else {
 		to.S3 = &task.S3{
-			Endpoint: spec.S3.Endpoint, Region: cmp.Or(spec.S3.Region, defaultRegion), VirtualHosted: spec.S3.VirtualHosted,
+			Endpoint: spec.S3.Endpoint, Region: spec.S3.Region, VirtualHosted: spec.S3.VirtualHosted,
 			AccessKeyID:     read(spec.S3.CredentialsSecretRef.Name, "access-key-id", "AWS_ACCESS_KEY_ID"),
 			SecretAccessKey: read(spec.S3.CredentialsSecretRef.Name, "secret-access-key", "AWS_SECRET_ACCESS_KEY"),
 			CA:              []byte(read(spec.S3.CASecretRef.Name, "ca.crt")),

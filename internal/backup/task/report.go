@@ -44,6 +44,8 @@ type Result struct {
 	Runs []Run `json:"runs,omitempty"`
 	// Removed names the runs from which Prune deleted copies.
 	Removed []string `json:"removed,omitempty"`
+	// KeepsVersions is true if the bucket has kept the files that Prune deleted, as earlier versions.
+	KeepsVersions bool `json:"keepsVersions,omitempty"`
 	// Conflicts lists the targets of a Restore that have data, by their names on the server, with their current size. It
 	// also lists the streams on which the restore would have an Effect.
 	Conflicts []Item `json:"conflicts,omitempty"`

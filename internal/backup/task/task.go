@@ -145,7 +145,8 @@ type Destination struct {
 
 // S3 is an endpoint and its credentials. Requests use path-style addresses unless VirtualHosted is set.
 type S3 struct {
-	Endpoint        string `json:"endpoint"`
+	Endpoint string `json:"endpoint"`
+	// Region can be empty for a destination. The agent then asks the service.
 	Region          string `json:"region"`
 	AccessKeyID     string `json:"accessKeyID"`
 	SecretAccessKey string `json:"secretAccessKey"`

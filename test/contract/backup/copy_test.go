@@ -35,10 +35,13 @@ func acknowledged(t *testing.T, work task.Task, question string) task.Task {
 func TestCopyFromAnotherService(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
+	onOtherServices(t, expectExactCopy)
+}
 
+func expectExactCopy(t *testing.T, service *garage) {
+	t.Helper()
 	g := startGarage(t)
-	weed := startSeaweedFS(t)
-	source := weed.lockedBucket("source")
+	source := service.lockedBucket("source")
 	target := g.bucket("target")
 	for _, key := range []string{"a/b", "a.txt", "a b/é+%41", "z"} {
 		source.put(key, key)
@@ -50,7 +53,7 @@ func TestCopyFromAnotherService(t *testing.T) {
 	})
 
 	work := copyTask(source, target)
-	weed.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
+	service.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
 		forward()
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			t.Errorf("%s at the source", r.Method)
@@ -63,7 +66,7 @@ func TestCopyFromAnotherService(t *testing.T) {
 	expectEqual(t, "objects", target.contents(), source.contents())
 
 	downloads := func(work task.Task) int {
-		return weed.count(http.MethodGet, "/source/", func() { expectSuccess(t, work) })
+		return service.count(http.MethodGet, "/source/", func() { expectSuccess(t, work) })
 	}
 	source.put("large", string(random(9<<20)))
 	expectEqual(t, "downloads of a new object", downloads(work), 1)
@@ -156,12 +159,12 @@ func TestKilledCopyContinues(t *testing.T) {
 	g := startGarage(t)
 	source := g.bucket("source")
 	target := g.bucket("target")
-	const objects = 60
+	const objects = 200
 	for i := range objects {
 		source.put("objects/"+runName(i), "content")
 	}
 	work := copyTask(source, target)
-	g.interrupt(t, work, 2*objects, syscall.SIGKILL) // one request to compare each object, and two to copy it
+	g.interrupt(t, work, objects/2, syscall.SIGKILL)
 	left := objects - len(target.keys())
 
 	downloads := g.count(http.MethodGet, "/source/", func() { expectSuccess(t, work) })
@@ -169,7 +172,7 @@ func TestKilledCopyContinues(t *testing.T) {
 	expectEqual(t, "objects", target.contents(), source.contents())
 }
 
-// If rclone ever passes this comparison, the agent can use it for buckets as well as for destinations.
+// If rclone ever passes this comparison, the agent can use it for buckets.
 func TestCopyKeepsWhatRcloneLoses(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()

@@ -3,11 +3,15 @@
 package backup
 
 import (
+	"encoding/pem"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
@@ -39,6 +43,7 @@ func TestProxyIsUsedOnlyForItsEndpoint(t *testing.T) {
 }
 
 // The environment is what EKS gives the Pods of a ServiceAccount with a role. A stand-in for STS exchanges the token.
+// It has the private CA of the destination, and is behind its proxy.
 func TestPodIdentityReplacesKeys(t *testing.T) {
 	t.Parallel()
 	g := startGarage(t)
@@ -48,7 +53,7 @@ func TestPodIdentityReplacesKeys(t *testing.T) {
 	source.put("a", "content")
 
 	keys := backups.S3
-	sts := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	sts := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		expectEqual(t, "token", r.FormValue("WebIdentityToken"), "of-the-pod")
 		fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials>
 			<AccessKeyId>%s</AccessKeyId><SecretAccessKey>%s</SecretAccessKey><SessionToken>session</SessionToken>
@@ -61,7 +66,26 @@ func TestPodIdentityReplacesKeys(t *testing.T) {
 	token := filepath.Join(t.TempDir(), "token")
 	must.Do(os.WriteFile(token, []byte("of-the-pod"), 0o600))
 
-	backups.S3 = task.S3{Endpoint: keys.Endpoint, Region: keys.Region, PodIdentity: true}
+	var tunnels atomic.Int64
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodConnect {
+			g.forwardTo(w, r)
+			return
+		}
+		tunnels.Add(1)
+		server := must.Get(net.Dial("tcp", sts.Listener.Addr().String()))
+		defer server.Close()
+		client, _, err := http.NewResponseController(w).Hijack()
+		must.Do(err)
+		defer client.Close()
+		fmt.Fprint(client, "HTTP/1.1 200 OK\r\n\r\n")
+		go func() { _, _ = io.Copy(client, server) }()
+		_, _ = io.Copy(server, client)
+	}))
+	t.Cleanup(proxy.Close)
+
+	backups.S3 = task.S3{Endpoint: keys.Endpoint, Region: keys.Region, PodIdentity: true, Proxy: proxy.URL}
+	backups.CA = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: sts.Certificate().Raw})
 	nightly := schedule{Destination: backups.asDestination(""), garage: source.asSource()}
 	for _, work := range []task.Task{nightly.task(task.Backup, 1), copyTask(backups, target)} {
 		job := command(t, work)
@@ -72,6 +96,7 @@ func TestPodIdentityReplacesKeys(t *testing.T) {
 		}
 	}
 
+	expectEqual(t, "connections to STS through the proxy", tunnels.Load(), 2)
 	expectEqual(t, "the backup has files", len(backups.keys()) > 0, true)
 	expectEqual(t, "objects", target.keys(), backups.keys())
 }

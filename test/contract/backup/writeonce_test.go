@@ -77,7 +77,7 @@ func startSeaweedFS(t *testing.T) *garage {
 	}
 
 	must.Do(os.WriteFile(dir+"/s3.json", []byte(`{"identities": [{"name": "test", "actions": ["Admin"],
-		"credentials": [{"accessKey": "test", "secretKey": "secret"}]}]}`), 0o600))
+		"credentials": [{"accessKey": "test", "secretKey": "test-secret"}]}]}`), 0o600))
 	line := []string{
 		program, "-logtostderr", "server", "-dir=" + dir, "-ip=127.0.0.1", "-s3", "-s3.config=" + dir + "/s3.json",
 		"-s3.port.iceberg=0", "-master.volumeSizeLimitMB=64", "-volume.max=100", "-master.telemetry=false",
@@ -90,16 +90,50 @@ func startSeaweedFS(t *testing.T) *garage {
 	must.Do(server.Start("weed", dir+"/log", line...))
 	t.Cleanup(func() { must.Do(server.Kill()) })
 
-	g := behindProxy(t, &realgarage.Server{S3: fmt.Sprint("http://127.0.0.1:", port[0])})
+	return awaitService(t, port[0])
+}
+
+// startMinIO starts another one. Its region is that of the tests' clients.
+func startMinIO(t *testing.T) *garage {
+	t.Helper()
+	program := os.Getenv("HOLDFAST_MINIO")
+	dir := t.TempDir()
+	port := ports.Reserve(t, 1)
+	if program == "" {
+		t.Fatal("HOLDFAST_MINIO is not set")
+	}
+
+	var server process.Process
+	must.Do(server.Start("minio", dir+"/log", "env", "MINIO_ROOT_USER=test", "MINIO_ROOT_PASSWORD=test-secret",
+		"MINIO_SITE_REGION="+realgarage.Region, "MINIO_BROWSER=off", "MINIO_UPDATE=off", "HOME="+dir,
+		program, "server", fmt.Sprint("--address=127.0.0.1:", port[0]), dir+"/data"))
+	t.Cleanup(func() { must.Do(server.Kill()) })
+	return awaitService(t, port[0])
+}
+
+// onOtherServices runs a test with each S3 server other than Garage.
+func onOtherServices(t *testing.T, test func(t *testing.T, service *garage)) {
+	t.Helper()
+	for name, start := range map[string]func(*testing.T) *garage{"SeaweedFS": startSeaweedFS, "MinIO": startMinIO} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, start(t))
+		})
+	}
+}
+
+func awaitService(t *testing.T, port int) *garage {
+	t.Helper()
+	g := behindProxy(t, &realgarage.Server{S3: fmt.Sprint("http://127.0.0.1:", port)})
 	gomega.NewWithT(t).Eventually(func() error {
-		_, err := g.open(realgarage.Bucket{AccessKey: "test", SecretKey: "secret"}).client.ListBuckets(t.Context(), nil)
+		_, err := g.open(realgarage.Bucket{AccessKey: "test", SecretKey: "test-secret"}).client.ListBuckets(t.Context(), nil)
 		return err
 	}, 2*time.Minute, 200*time.Millisecond).Should(gomega.Succeed())
 	return g
 }
 
 func (g *garage) lockedBucket(name string) *bucket {
-	b := g.open(realgarage.Bucket{Name: name, AccessKey: "test", SecretKey: "secret"})
+	b := g.open(realgarage.Bucket{Name: name, AccessKey: "test", SecretKey: "test-secret"})
 	must.Get(b.client.CreateBucket(context.Background(), &s3.CreateBucketInput{
 		Bucket: &name, ObjectLockEnabledForBucket: new(true),
 	}))
@@ -118,13 +152,16 @@ func (b *bucket) lockFor(days int32) {
 func TestObjectLock(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
+	onOtherServices(t, expectLockedBackups)
+}
 
+func expectLockedBackups(t *testing.T, service *garage) {
+	t.Helper()
 	g := startGarage(t)
-	weed := startSeaweedFS(t)
 	accounts := startNATS(t, "", 1)
 	source := g.bucket("source")
 	target := g.bucket("target")
-	backups := weed.lockedBucket("backups")
+	backups := service.lockedBucket("backups")
 	fillOrders(accounts[0], 1)
 	source.put("a b/é+", "content")
 	source.put("large", string(random(9<<20)))
@@ -142,7 +179,8 @@ func TestObjectLock(t *testing.T) {
 	s.expectVerifiedBackup(t, 4)
 
 	first := s.Path + "/runs/" + runName(1)
-	expectEqual(t, "extensions", weed.count(http.MethodPut, "/backups/"+first, func() { s.expectVerifiedBackup(t, 5) }), 0)
+	extensions := service.count(http.MethodPut, "/backups/"+first, func() { s.expectVerifiedBackup(t, 5) })
+	expectEqual(t, "extensions", extensions, 0)
 
 	pruned := expectSuccess(t, s.pruneAfter(5, 1))
 	expectEqual(t, "pruned runs", pruned.Removed, []string{runName(1)})
@@ -178,4 +216,41 @@ func TestObjectLock(t *testing.T) {
 	expectSuccess(t, s.restoreStreams(5, accounts[1], "ORDERS"))
 	expectEqual(t, "objects", target.contents(), source.contents())
 	expectOrders(t, accounts[0], accounts[1])
+}
+
+func TestVersionedBucketKeepsPrunedRuns(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	onOtherServices(t, func(t *testing.T, service *garage) {
+		t.Helper()
+		g := startGarage(t)
+		source := g.bucket("source")
+		source.putUnusual()
+		for i := range 1100 { // more than one page of a listing
+			source.put(fmt.Sprint("many/", i), "")
+		}
+		backups := service.lockedBucket("backups")
+		backups.Region = ""
+		s := schedule{Destination: backups.asDestination("secret"), garage: source.asSource()}
+		s.expectVerifiedBackup(t, 1)
+		want := source.contents()
+		source.put("a", "changed")
+		s.expectVerifiedBackup(t, 2)
+		before := time.Now().Add(time.Second)
+		<-time.After(2 * time.Second) // versions have their times in seconds
+
+		pruned := expectSuccess(t, s.pruneAfter(2, 1))
+
+		expectEqual(t, "the bucket keeps versions", pruned.KeepsVersions, true)
+		expectEqual(t, "runs", s.runs(t), []string{runName(2)})
+		s.expectVerifiedBackup(t, 3)
+		latest := g.bucket("latest")
+		expectSuccess(t, s.restoreBucket(3, latest))
+		expectEqual(t, "objects", latest.contents(), source.contents())
+
+		s.AsOf = before
+		earlier := g.bucket("earlier")
+		expectSuccess(t, s.restoreBucket(1, earlier))
+		expectEqual(t, "objects of the pruned run", earlier.contents(), want)
+	})
 }
