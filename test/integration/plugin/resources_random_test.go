@@ -40,7 +40,8 @@ type walk struct {
 	existing map[string]declared
 }
 
-func (k *walk) start(stream uint64) {
+// expectRightVerdicts makes the edits that the seed and the stream of random numbers determine.
+func (k *walk) expectRightVerdicts(stream uint64) {
 	random := rand.New(rand.NewPCG(tier.Seed(), stream))
 	k.existing = map[string]declared{}
 	for _, f := range k.families {
@@ -184,7 +185,7 @@ func TestPlanPredictsRandomEditsOfStreams(t *testing.T) {
 			limits("diskStorage: 1Gi, maxBytesRequired: true"), limits("diskStorage: 1Gi, diskMaxStreamBytes: 100Mi"),
 			limits("diskStorage: 1Gi, maxAckPending: 2000"), limits("diskStorage: 1Gi, maxAckPending: 20"),
 		}},
-	}}).start(1)
+	}}).expectRightVerdicts(1)
 }
 
 // watchStreams gives the streams some messages, and then watches their number and that of their replicas.
@@ -241,7 +242,7 @@ func TestPlanPredictsRandomEditsOfBucketsAndKeys(t *testing.T) {
 		{template: teamBucket, names: []string{"team-b1", "team-b2", "team-b3"}, edits: bucketEdits},
 		{first: ownKey.named("app"), template: ownKey, names: []string{"k1"}, edits: keyEdits},
 		{template: teamKey, names: []string{"team-k1", "team-k2", "team-k3"}, edits: keyEdits},
-	}}).start(2)
+	}}).expectRightVerdicts(2)
 }
 
 // watchKeys watches which Garage keys work.
@@ -293,7 +294,7 @@ func TestPlanPredictsRandomEditsOfAccountsAndUsers(t *testing.T) {
 		{template: teamUser, names: []string{"team-u1", "team-u2"}, edits: userEdits},
 	}}
 	k.watch = k.watchUsers
-	k.start(3)
+	k.expectRightVerdicts(3)
 }
 
 // watchUsers watches whether the present credentials of the users work.
