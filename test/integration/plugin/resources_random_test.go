@@ -165,6 +165,7 @@ func TestPlanPredictsRandomEditsOfStreams(t *testing.T) {
 	}}
 	(&walk{world: w, watch: w.watchStreams(js), families: []family{
 		streams, streams, streams,
+		{first: ordersStream, edits: []string{"maxMsgs: 2", "maxMsgs: 1000", "replicas: 1", "replicas: 3", "maxBytes: 100"}},
 		{template: anyStream.as("NatsKeyValue"), names: []string{"kv1", "kv2"}, edits: []string{
 			"maxBytes: 300Mi", "maxBytes: 1Mi", "history: 5", "ttl: 1h", "storage: Memory", "ttl: 50ms",
 		}},

@@ -161,16 +161,9 @@ func (p *previewer) previewSettings() (steps preview.Steps) {
 	return steps
 }
 
-// The length of a bucket's name.
-const (
-	minAliasLength = 3
-	maxAliasLength = 63
-)
-
-// isValidAlias applies those of Garage's rules that the name of a Kubernetes object can break.
+// isValidAlias applies those of Garage's rules that the CRD lacks.
 func isValidAlias(alias string) bool {
-	return len(alias) >= minAliasLength && len(alias) <= maxAliasLength && net.ParseIP(alias) == nil &&
-		!strings.HasSuffix(alias, "-s3alias")
+	return net.ParseIP(alias) == nil && !strings.HasSuffix(alias, "-s3alias")
 }
 
 // previewName returns a Problem if the bucket cannot get the name that the GarageBucket declares.
