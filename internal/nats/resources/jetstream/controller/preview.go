@@ -291,7 +291,7 @@ func (s *session) markerCaution() preview.Step {
 		subject = "consumer itself will get error 10148"
 	}
 	return preview.Step{Action: preview.Caution, Reason: "An application that creates a managed " + subject +
-		", because of the ownership marker. To hand one back: kubectl holdfast release KIND/NAME -n NAMESPACE"}
+		", because of the ownership marker. To hand one back, use the plugin's release command."}
 }
 
 // promotionWarning returns the warning for an update that removes a mirror, or "".
