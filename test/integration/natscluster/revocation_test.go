@@ -131,6 +131,52 @@ func TestRemovalOfStaticAuthThatStreamsBlockEndsTheLogins(t *testing.T) {
 	expectStoredMessages(t, l.appURL("demo-0", oldPassword))
 }
 
+func TestRefusedRemovalOfStaticAuthEndsTheLogins(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	l := start(t)
+	cluster := plain("demo", 1)
+	cluster.Spec.StaticAuth = l.staticAuth(`users: [` + appUser + `]`)
+	cluster.Spec.Service = balanced()
+	l.Add(loginSecret(), cluster)
+	l.untilSteady("demo")
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
+		s.StaticAuth = nil
+		s.Service.LoadBalancerSourceRanges = []string{"203.0.113.0/24"}
+	})
+
+	l.until("demo", "blocked", needsConsent)
+	l.untilRefused("demo-0", nats.UserInfo("app", oldPassword))
+	l.untilRefused("demo-0")
+
+	l.change("demo", l.useAuth(`users: [`+appUser+`]`))
+	l.untilSteady("demo")
+	l.mustLogin(nats.UserInfo("app", oldPassword)).Close()
+}
+
+func TestNewPasswordOfARenamedAccountDoesNotOpenTheOldOne(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	l := start(t)
+	const fields = `, jetstream: {}, users: [` + appUser + `]}`
+	l.startWithAuth(`accounts: [{name: former` + fields + `]`)
+	fill(t, l.appURL("demo-0", oldPassword), 1)
+
+	l.change("demo", l.useAuth(`accounts: [{name: next`+fields+`]`))
+	l.until("demo", "blocked", blockedBy(v1beta1.ReasonAccountInUse, "former/KEEP"))
+	l.setLogin("app", []byte(newPassword))
+
+	l.untilRefused("demo-0", nats.UserInfo("app", oldPassword))
+	l.Expect(l.login("demo-0", asUser("app"))).Error().To(gomega.MatchError(nats.ErrAuthorization))
+
+	l.change("demo", l.useAuth(`accounts: [{name: former, jetstream: {}}, {name: next`+fields+`]`))
+	l.untilSteady("demo")
+	l.mustLogin(asUser("app")).Close()
+}
+
 func TestInvalidEditStillRemovesAccess(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()
@@ -289,6 +335,28 @@ func TestBlockedEditStillClosesTheNetwork(t *testing.T) {
 	l.Expect(peers()).To(gomega.ContainElements(kept, added))
 }
 
+func TestBlockedEditCreatesTheFirstNetworkPolicy(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	l := start(t)
+	cluster := plain("demo", 1)
+	cluster.Spec.Monitor.NetworkPolicy = new(false)
+	l.Add(cluster)
+	l.untilSteady("demo")
+	peer := networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{CIDR: "10.1.0.0/16"}}
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
+		blockSpec(s)
+		s.Monitor.NetworkPolicy = nil
+		s.ClientsFrom = []networkingv1.NetworkPolicyPeer{peer}
+	})
+
+	l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonInvalidSpec))
+	l.Expect(env.Get(l, "demo", &networkingv1.NetworkPolicy{}).Spec.Ingress).
+		To(gomega.ContainElement(gomega.HaveField("From", gomega.ContainElement(peer))))
+}
+
 func TestRefusedServiceStillLosesItsSourceRange(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()
@@ -350,6 +418,31 @@ func TestRemovedClientCAEndsWithoutTheRestOfTheEdit(t *testing.T) {
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Rollout.Paused = nil })
 	l.untilSteady("demo")
 	l.Expect(l.admits("tls", l.presenting(l.clients, "a"))).To(gomega.BeTrue())
+}
+
+func TestRemovedClientCARestartsABlockedServerWithoutASystemUser(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	cluster := plain("demo", 1)
+	l := startSecured(t, cluster)
+	cluster.Spec.TLS.ClientAuth = verified
+	cluster.Spec.SystemUser.Enabled = new(false)
+	l.Add(cluster)
+	l.untilSteady("demo")
+	old := l.presenting(l.clients, "a")
+	l.change("demo", blockSpec)
+	l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonInvalidSpec))
+
+	l.clients = newAuthority(t)
+	l.replaceSecret("clients", pair(t, l.clients, "a", time.Hour))
+	l.poke("demo")
+
+	l.Eventually(func() bool { return l.admits("tls", l.presenting(l.clients, "a")) }).Should(gomega.BeTrue())
+	l.Expect(l.admits("tls", old)).To(gomega.BeFalse())
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.ExtraConfig.Inline = nil })
+	l.untilSteady("demo")
 }
 
 func TestRemovedLeafRemoteIsClosedWithoutTheRestOfTheEdit(t *testing.T) {

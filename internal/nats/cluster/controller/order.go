@@ -49,7 +49,7 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 	r.revokeLogins(ctx)
 	r.narrowNetwork(ctx)
 	r.renewCertificates(ctx, out)
-	r.withdrawClientCAs(ctx)
+	r.withdrawClientCAs(ctx, out)
 	r.restartForCredentials(ctx, out)
 	r.reportLostServers(ctx)
 	return out

@@ -60,6 +60,7 @@ type reconciliation struct {
 	connections    links.Observation     // observeLinks
 	supercluster   workload.Supercluster // resolveLinks
 	generatesUsers bool                  // checkSpec
+	isSpecRefused  bool                  // checkSpec
 	certs          certificates.Result   // ensureCertificates
 	rendered       *render.Output        // renderSpec
 	nameConflict   wait.Wait             // syncWorkloads
@@ -191,12 +192,16 @@ func (r *reconciliation) syncAccounts(ctx context.Context) outcome.Outcome {
 	return out
 }
 
-// revokeLogins stands in for syncAccounts if the steps have stopped before it.
+// revokeLogins stands in for syncAccounts if the steps have stopped before it, and for the rollout that a refused spec
+// without staticAuth does not get.
 func (r *reconciliation) revokeLogins(ctx context.Context) {
-	if !r.syncedAccounts {
+	switch {
+	case r.isSpecRefused && r.cluster.Spec.StaticAuth == nil:
+		r.accounts = accounts.RevokeAll(ctx, r.env, r.snap)
+	case !r.syncedAccounts:
 		r.accounts = accounts.Revoke(ctx, r.env, r.snap)
-		r.report.Accounts = r.accounts
 	}
+	r.report.Accounts = r.accounts
 }
 
 // verifyFiles advances the scans of the servers' files, and adds their findings to the damage.
@@ -281,8 +286,16 @@ func (r *reconciliation) readEncryptionKeys(ctx context.Context) outcome.Outcome
 	return step.Block(blocker)
 }
 
-// checkSpec renders the spec without certificates, and stops if it is invalid or unsafe for the existing servers.
+// checkSpec stops if the spec is invalid or unsafe for the existing servers.
 func (r *reconciliation) checkSpec(ctx context.Context) outcome.Outcome {
+	out := r.trySpec(ctx)
+	blocker := step.First(out.Waits...)
+	r.isSpecRefused = blocker.Blocks() && blocker.Gate.NeedsUser() && !step.IsFailure(blocker)
+	return out
+}
+
+// trySpec renders the spec without certificates, and returns the first objection to the result.
+func (r *reconciliation) trySpec(ctx context.Context) outcome.Outcome {
 	rendered, out := workload.Render(r.snap, r.input, certificates.Result{})
 	if out.Stops() {
 		return out
@@ -386,8 +399,8 @@ func (r *reconciliation) renewCertificates(ctx context.Context, end outcome.Outc
 }
 
 // withdrawClientCAs stands in for reloadServers if that has not run, or has left a server to the rollout.
-func (r *reconciliation) withdrawClientCAs(ctx context.Context) {
-	r.report.CAReload = certificates.WithdrawClientCAs(ctx, r.env, r.snap, r.certs, r.changes)
+func (r *reconciliation) withdrawClientCAs(ctx context.Context, end outcome.Outcome) {
+	r.report.CAReload = certificates.WithdrawClientCAs(ctx, r.env, r.snap, r.certs, r.changes, r.isRolloutBlocked(end))
 }
 
 // narrowNetwork stands in for syncWorkloads if that has not applied the NetworkPolicy and the Services.
@@ -396,19 +409,26 @@ func (r *reconciliation) narrowNetwork(ctx context.Context) {
 		return
 	}
 
-	narrowed, err := isolation.Narrow(ctx, r.env, r.cluster, r.Namespace, r.Mesh)
+	narrowed, err := r.isolation.Narrow(ctx, r.env, r.snap, r.Namespace, r.Mesh)
 	r.report.Narrowed = narrowed
 	r.noteFailure(outcome.Continue().With(step.Fail(r.cluster, err).Waits...))
 }
 
-// restartForCredentials stands in for the rollout if that or the steps are blocked. end is the outcome of the last one.
-func (r *reconciliation) restartForCredentials(ctx context.Context, end outcome.Outcome) {
+// isRolloutBlocked reports whether the rollout or the steps are blocked. end is the outcome of the last step.
+func (r *reconciliation) isRolloutBlocked(end outcome.Outcome) bool {
 	blocker := step.First(end.Waits...)
 	areStepsBlocked := blocker.Blocks() && !step.IsFailure(blocker)
-	if !areStepsBlocked && !r.restarter.IsHeld(r.rollout) {
+	return areStepsBlocked || r.restarter.IsHeld(r.rollout)
+}
+
+// restartForCredentials stands in for a blocked rollout.
+func (r *reconciliation) restartForCredentials(ctx context.Context, end outcome.Outcome) {
+	if !r.isRolloutBlocked(end) {
 		return
 	}
 
-	wanted := credentialrestart.Credentials{AccountsRevision: r.accounts.Revision, Certificates: r.certs.Usable()}
+	wanted := credentialrestart.Credentials{
+		AccountsRevision: r.accounts.Revision, Extended: r.accounts.Extended, Certificates: r.certs.Usable(),
+	}
 	r.report.Credentials = credentialrestart.Run(ctx, r.env, r.snap, wanted)
 }

@@ -143,3 +143,13 @@ func Requested(server observe.Server, revision string) bool {
 	has := applyStateOf(server)
 	return has.apply == v1beta1.ApplyReload && has.revision == revision
 }
+
+// TrustsRemovedCAs reports whether the process has yet to load the client CAs that were replaced in its ConfigMap.
+func TrustsRemovedCAs(server observe.Server, process settled.ServerFacts) bool {
+	if server.ConfigMap == nil {
+		return false
+	}
+	revision := server.ConfigMap.Annotations[v1beta1.AnnotationConfigRevision]
+	return process.ConfigRevision != revision && Requested(server, revision) &&
+		render.HasReplacedClientCAs(server.ConfigMap)
+}

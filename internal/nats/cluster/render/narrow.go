@@ -23,14 +23,7 @@ import (
 func NarrowedPolicy(
 	cluster *v1beta1.NatsCluster, live []networkingv1.NetworkPolicyIngressRule, controllerNamespace string, mesh Mesh,
 ) *networkingv1.NetworkPolicy {
-	wanted := networkPolicy(plan{
-		cluster:             cluster,
-		listeners:           Listeners(cluster),
-		exporter:            exporter{enabled: defaultTrue(cluster.Spec.Exporter.Enabled)},
-		scrubs:              true,
-		controllerNamespace: controllerNamespace,
-		mesh:                mesh,
-	}).Spec.Ingress
+	wanted := wantedRules(cluster, controllerNamespace, mesh)
 
 	var rules []networkingv1.NetworkPolicyIngressRule
 	isNarrowed := false
@@ -54,6 +47,29 @@ func NarrowedPolicy(
 		return nil
 	}
 	return policyWith(cluster, rules)
+}
+
+// FirstPolicy is like NarrowedPolicy for servers that no NetworkPolicy selects, so that all of their ports are open.
+func FirstPolicy(cluster *v1beta1.NatsCluster, controllerNamespace string, mesh Mesh) *networkingv1.NetworkPolicy {
+	rules := wantedRules(cluster, controllerNamespace, mesh)
+	if cluster.Spec.Gateway == nil {
+		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(portGateway)})
+	}
+	return policyWith(cluster, rules)
+}
+
+// wantedRules returns the rules of the spec's NetworkPolicy. It needs no valid spec.
+func wantedRules(
+	cluster *v1beta1.NatsCluster, controllerNamespace string, mesh Mesh,
+) []networkingv1.NetworkPolicyIngressRule {
+	return networkPolicy(plan{
+		cluster:             cluster,
+		listeners:           Listeners(cluster),
+		exporter:            exporter{enabled: defaultTrue(cluster.Spec.Exporter.Enabled)},
+		scrubs:              true,
+		controllerNamespace: controllerNamespace,
+		mesh:                mesh,
+	}).Spec.Ingress
 }
 
 // narrowPeers returns those of the live peers of a port that the wanted rules also admit, and whether they are fewer.

@@ -25,9 +25,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -60,6 +58,8 @@ const (
 	keyApplied = "applied.json"
 	// keyAnonymous holds file.firstAnonymous.
 	keyAnonymous = "anonymous.json"
+	// keyRevisions holds a value of type revisions.
+	keyRevisions = "revisions.json"
 )
 
 var (
@@ -73,6 +73,8 @@ var (
 type Result struct {
 	// Revision identifies the content of the file.
 	Revision string
+	// Extended has the earlier revisions from which the file takes no access. It is empty if there is a system user.
+	Extended []string
 	// Callout is the value of AnnotationAuthCallout that the servers need.
 	Callout string
 	// Pending lists the servers that have yet to reload it.
@@ -96,7 +98,9 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 		return Revoke(ctx, env, snap), step.Block(blocker)
 	}
 	if cluster.Spec.StaticAuth == nil {
-		return Revoke(ctx, env, snap), outcome.Continue()
+		result := Revoke(ctx, env, snap)
+		result.Callout = "" // the next Pods have none
+		return result, outcome.Continue()
 	}
 	if _, known := snap.Servers.Get(); !known {
 		return Result{}, outcome.Retry(step.WhenBusy, snap.Servers.Why())
@@ -143,63 +147,11 @@ func readFile(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (
 	return f, errors.Join(errUsers, errLogins)
 }
 
-// Revoke stands in for Run while an edit is blocked. It only follows the Secrets, and ends the access that the edit
-// removes. It logs an error, because the status has the reason for the block.
-func Revoke(ctx context.Context, env step.Env, snap observe.Snapshot) Result {
-	var result Result
-	if !slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts) {
-		return result
-	}
-
-	// Without spec.staticAuth, restarted servers admit everyone, so the logins stay until then unless streams block that.
-	spec := snap.Cluster.Spec
-	if spec.StaticAuth == nil {
-		if !CheckStranded(snap, render.UnmanagedJetStreamAccounts(spec)).Blocks() {
-			return result
-		}
-		spec.StaticAuth = &v1beta1.StaticAuth{}
-	}
-
-	if err := result.writeRestricted(ctx, env, snap, spec); err != nil {
-		log.FromContext(ctx).Error(err, "Cannot update the access of the present users")
-	}
-	return result
-}
-
-// writeRestricted writes the spec.staticAuth that was last applied, without the access that the blocked spec lacks.
-func (r *Result) writeRestricted(
-	ctx context.Context, env step.Env, snap observe.Snapshot, blocked v1beta1.NatsClusterSpec,
-) error {
-	live, err := readSecret(ctx, env, snap.Cluster)
-	if err != nil {
-		return err
-	}
-	if live.Data[keyApplied] == nil {
-		return nil
-	}
-
-	applied := &v1beta1.StaticAuth{}
-	if err := json.Unmarshal(live.Data[keyApplied], applied); err != nil {
-		return fmt.Errorf("reading key %s of Secret %s: %w", keyApplied, live.Name, err)
-	}
-
-	cluster := snap.Cluster.DeepCopy()
-	cluster.Spec.StaticAuth = restriction{spec: blocked, mapped: mappedTypes(snap.Known())}.apply(applied)
-	f, err := readFile(ctx, env, cluster)
-	if err != nil {
-		return err
-	}
-
-	f.applied = applied
-	r.Revision = string(live.Data[keyRevision])
-	return r.write(ctx, env, snap, f, live)
-}
-
 // update checks the edit against the Secrets, the streams and the present users, and writes the file if it is safe.
 func update(
 	ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret,
 ) (Result, outcome.Outcome) {
-	inUse := slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts)
+	inUse := isInUse(snap)
 	result := Result{Revision: string(live.Data[keyRevision]), Problem: f.checkCertificateUsers(snap.Known())}
 	if missing := msgfmt.Reasons(f.logins.problems); missing != "" {
 		result.Problem = step.GateSecrets.Closed(missing).With(wait.Do("Correct the Secret or spec.staticAuth"))
@@ -248,7 +200,7 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 	f.variables = f.variables || hasCertificateUser(f.spec) || mapsUsers(snap.Known())
 	f.mapsGlobal = len(f.spec.StaticAuth.Mappings) > 0 ||
 		bytes.HasPrefix(live.Data[render.AccountsKey], []byte(`"mappings"`))
-	if slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts) {
+	if isInUse(snap) {
 		f.firstAnonymous = firstAnonymous(live.Data)
 	}
 
@@ -258,10 +210,15 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 	next := recorded.next(f, snap.Known())
 
 	changed := r.Revision == "" || needsReload(live.Data, f.variants(r.Revision, snap.Known()))
+	history := revisionsIn(live.Data)
 	if changed {
+		history.prune(snap, r.Revision)
 		r.Revision = rand.Text()
 	}
+	history[r.Revision] = f.grant()
+	r.Extended = history.extendedBy(f, r.Revision)
 
+	grants, _ := json.Marshal(history)    // strings, and a spec that was decoded from JSON
 	record, _ := json.Marshal(next)       // only strings
 	applied, _ := json.Marshal(f.applied) // it was decoded from JSON
 	anonymous, _ := json.Marshal(ptr.Deref(f.firstAnonymous, anonymousUser(f.spec.StaticAuth)))
@@ -271,6 +228,7 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 		keyLeaves:    record,
 		keyApplied:   applied,
 		keyAnonymous: anonymous,
+		keyRevisions: grants,
 	})
 	maps.Copy(secret.Data, f.variants(r.Revision, snap.Known()))
 	r.Callout = f.wantedCallout()

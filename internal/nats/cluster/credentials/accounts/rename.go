@@ -2,12 +2,15 @@ package accounts
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -85,6 +88,35 @@ func (r renames) undo(wanted *v1beta1.StaticAuth) *v1beta1.StaticAuth {
 		return a.Name == render.GlobalAccount
 	})
 	return out
+}
+
+// refuseNewLogins removes from f the passwords and NKeys of the renamed accounts that one of the revisions lacks, and
+// returns the wait that names their users. Another team can reuse even the Secret keys, with new contents. Admitting it
+// would open the old account, and applying the edit would move the clients of a true rename to an empty one.
+func (r renames) refuseNewLogins(f file, record revisions, among []string) wait.Wait {
+	if len(r) == 0 {
+		return wait.Wait{}
+	}
+
+	renamed := slices.Collect(maps.Values(r))
+	logins := f.grant().Logins
+	var refused []string
+	for _, account := range withGlobal(f.spec.StaticAuth) {
+		if !slices.Contains(renamed, account.Name) {
+			continue
+		}
+		for _, user := range account.Users {
+			if f.logins.byUser[user.Name] != "" && record.isNewLogin(user.Name, logins[user.Name], among) {
+				delete(f.logins.byUser, user.Name)
+				refused = append(refused, user.Name)
+			}
+		}
+	}
+
+	return gateUnused.If(len(refused) > 0, "The servers refuse user "+msgfmt.Names(refused)+", whose login has "+
+		"changed together with the name of its account").With(
+		wait.EditSpec("To keep the user with the old account's streams, restore that account's name"),
+		wait.EditSpec("To give the user the new account, also list the old one with jetstream and without users"))
 }
 
 // renamesAny reports whether wanted renames one of the accounts. record is the value of keyApplied.

@@ -7,41 +7,46 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
 // WithdrawClientCAs ends the trust in removed client CAs on the servers whose configuration cannot follow the spec,
 // because that is blocked or needs a restart. It replaces only the CA files in their ConfigMaps, and returns the
 // reloads that are pending. changes is empty if the reconcile stopped before the reloads.
 //
+// A server without a system user gets the files only if isRolloutBlocked. Package credentialrestart then restarts it.
+//
 // A file keeps its name, which then differs from its content's. That shows after a crash that a reload may be pending.
 func WithdrawClientCAs(
-	ctx context.Context, env step.Env, snap observe.Snapshot, certs Result, changes reload.Plan,
+	ctx context.Context, env step.Env, snap observe.Snapshot, certs Result, changes reload.Plan, isRolloutBlocked bool,
 ) (pending reload.Plan) {
 	reloader := env.NATS.Reloader(len(snap.Known()))
 	for _, server := range snap.Known().Existing() {
 		process, answers := snap.Settled.Servers[server.Name]
 		isHeld := len(changes.Changes) == 0 || changes.Of(server.Name).Need == reload.Restart
-		if !isHeld || !answers || server.ConfigMap == nil || !reload.HasSystemUser(snap.Cluster, server) ||
-			!reload.SafeToReload(server, process) {
+		if !isHeld || !answers || server.ConfigMap == nil || !reload.SafeToReload(server, process) {
+			continue
+		}
+		canReload := reload.HasSystemUser(snap.Cluster, server)
+		if !canReload && !isRolloutBlocked {
 			continue
 		}
 
 		next := render.WithClientCAs(server.ConfigMap, func(listener string, trusted []byte) []byte {
 			return withoutRemovedCAs(trusted, certs.ClientCAs[listener])
 		})
-		if next == nil && !isLoadingCAs(server, process) {
+		if next == nil && !reload.TrustsRemovedCAs(server, process) {
 			continue
 		}
 
-		pending.Changes = append(pending.Changes, reload.Change{Server: server.Name, Need: reload.Confirm})
+		if canReload {
+			pending.Changes = append(pending.Changes, reload.Change{Server: server.Name, Need: reload.Confirm})
+		}
 		switch {
 		case env.DryRun:
 		case next != nil:
@@ -50,20 +55,15 @@ func WithdrawClientCAs(
 				log.FromContext(ctx).Error(err, "Cannot remove a client CA", "server", server.Name)
 				continue
 			}
-			env.Events.Action(snap.Cluster, next, "ReloadStarted", "Reload",
-				"Reloading server "+server.Name+" without the removed client CAs")
-		case reloader != nil:
+			if canReload {
+				env.Events.Action(snap.Cluster, next, "ReloadStarted", "Reload",
+					"Reloading server "+server.Name+" without the removed client CAs")
+			}
+		case canReload && reloader != nil:
 			_ = reloader(ctx, process.ID) // repeated until the server reports the revision
 		}
 	}
 	return pending
-}
-
-// isLoadingCAs reports whether the process has yet to load the CAs that WithdrawClientCAs wrote.
-func isLoadingCAs(server observe.Server, process settled.ServerFacts) bool {
-	revision := server.ConfigMap.Annotations[v1beta1.AnnotationConfigRevision]
-	return process.ConfigRevision != revision && reload.Requested(server, revision) &&
-		render.HasReplacedClientCAs(server.ConfigMap)
 }
 
 // withoutRemovedCAs returns the bundle that replaces trusted, or nil if wanted removes no CA or is unknown. The

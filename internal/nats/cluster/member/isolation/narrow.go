@@ -7,20 +7,23 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
 // Narrow removes from the cluster's NetworkPolicy and Services the access that a blocked or suspended spec no longer
 // grants. It returns the objects that it changes, as Kind/name, and continues after an error.
-func Narrow(
-	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, controllerNamespace string, mesh render.Mesh,
+func (r Result) Narrow(
+	ctx context.Context, env step.Env, snap observe.Snapshot, controllerNamespace string, mesh render.Mesh,
 ) (changed []string, err error) {
+	cluster := snap.Cluster
 	var errs []error
 	change := func(kind string, object client.Object, write func() error) {
 		changed = append(changed, kind+"/"+object.GetName())
@@ -34,6 +37,9 @@ func Narrow(
 	}
 
 	policy, err := narrowedPolicy(ctx, env, cluster, controllerNamespace, mesh)
+	if apierrors.IsNotFound(err) && r.needsFirstPolicy(snap) {
+		policy = render.FirstPolicy(cluster, controllerNamespace, mesh)
+	}
 	errs = append(errs, client.IgnoreNotFound(err))
 	if policy != nil {
 		change("NetworkPolicy", policy, func() error { return env.Apply(ctx, cluster, policy) })
@@ -61,6 +67,12 @@ func Narrow(
 		return changed, nil
 	}
 	return changed, errors.Join(errs...)
+}
+
+// needsFirstPolicy reports whether creating the missing NetworkPolicy ends any access. Beside another policy, it would
+// only add some.
+func (r Result) needsFirstPolicy(snap observe.Snapshot) bool {
+	return hasPolicy(snap.Cluster) && !r.IsIsolated() && len(snap.Known().Existing()) > 0
 }
 
 // narrowedPolicy returns the next NetworkPolicy, or nil to keep it. A preview does not know which peers the

@@ -1,6 +1,7 @@
 package credentialrestart
 
 import (
+	"slices"
 	"time"
 
 	"k8s.io/utils/ptr"
@@ -26,13 +27,18 @@ var (
 // lastDay is how long before its expiry a certificate restarts a server that could otherwise be reloaded later.
 const lastDay = 24 * time.Hour
 
-// acceptsOldLogins is the cause of a restart that revokes access.
-const acceptsOldLogins = "still accepts the previous logins"
+// The causes of a restart that revokes access.
+const (
+	acceptsOldLogins = "still accepts the previous logins"
+	trustsRemovedCA  = "still trusts a removed client CA"
+)
 
 // Credentials are what the servers' Secrets contain.
 type Credentials struct {
 	// AccountsRevision identifies the logins. It is "" if there are none, or they are unknown.
 	AccountsRevision string
+	// Extended has the earlier revisions from which that one takes no access.
+	Extended []string
 	// Certificates needs only the usable certificates.
 	Certificates render.Output
 }
@@ -97,8 +103,14 @@ func whyOutdated(snap observe.Snapshot, server observe.Server, wanted Credential
 	canReload := reload.HasSystemUser(snap.Cluster, server)
 	hasOldLogins := render.MountsAccounts(server.Pod.Spec) && wanted.AccountsRevision != "" &&
 		process.AccountsRevision != wanted.AccountsRevision
-	if hasOldLogins && !canReload {
+	switch {
+	case canReload:
+	case hasOldLogins && !slices.Contains(wanted.Extended, process.AccountsRevision):
 		return acceptsOldLogins
+	case reload.TrustsRemovedCAs(server, process):
+		return trustsRemovedCA
+	case hasOldLogins:
+		return "lacks the additions to spec.staticAuth"
 	}
 
 	// What prevents a reload, such as a ConfigMap that the user is editing, can end before the certificate does.
@@ -136,7 +148,8 @@ func checkSafe(
 	if damaged := damage.CheckUrgentStop(snap, server); damaged.Blocks() {
 		return closed(damaged.Cause).With(damaged.Remedies...).With(restart)
 	}
-	if harmful := disruption.CheckStart(snap, server.Name); harmful.Blocks() && why != acceptsOldLogins {
+	revokes := why == acceptsOldLogins || why == trustsRemovedCA
+	if harmful := disruption.CheckStart(snap, server.Name); harmful.Blocks() && !revokes {
 		return closed(harmful.Cause).With(harmful.Remedies...)
 	}
 	if unschedulable.Blocks() {

@@ -4,8 +4,8 @@
 //
 // It deletes one running Pod at a time, which returns with the template that its StatefulSet has. Like a rollout, it
 // needs every server to be healthy, so a restart that fails ends the series. A restart that would lose data, or from
-// which the server could not return, is reported instead. Only a changed login does not wait for what
-// disruption.CheckStart finds, because it may be a revocation.
+// which the server could not return, is reported instead. Only a restart that ends access does not wait for what
+// disruption.CheckStart finds.
 //
 // # Safety
 //

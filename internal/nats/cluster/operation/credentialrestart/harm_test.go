@@ -6,6 +6,8 @@ import (
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
@@ -24,6 +26,27 @@ func TestChangedLoginDoesNotWaitForTheLossOfAStart(t *testing.T) {
 	s.changeLogin()
 
 	gomega.NewWithT(t).Expect(s.decide().next).To(gomega.Equal("q-0"))
+}
+
+func TestAddedLoginWaitsForTheLossOfAStart(t *testing.T) {
+	g := gomega.NewWithT(t)
+	s := newSceneWithSealedStream()
+	s.changeLogin()
+	s.wanted.Extended = []string{"first"}
+
+	plan := s.decide()
+
+	g.Expect(plan.next).To(gomega.BeEmpty())
+	g.Expect(plan.Waits).To(gomega.ConsistOf(gomega.HaveField("Cause", gomega.ContainSubstring("not load stream"))))
+}
+
+func TestRemovedClientCADoesNotWaitForTheLossOfAStart(t *testing.T) {
+	s := newSceneWithSealedStream()
+	config := &corev1.ConfigMap{Data: map[string]string{render.ConfigKey: "{}", "client.old." + render.KeyCA: "both"}}
+	withdrawn := render.WithClientCAs(config, func(string, []byte) []byte { return []byte("one") })
+	s.servers[1].ConfigMap = reload.ToReload(withdrawn, now)
+
+	gomega.NewWithT(t).Expect(s.decide().next).To(gomega.Equal("q-1"))
 }
 
 func TestRenewedCertificateWaitsForTheLossOfAStart(t *testing.T) {
