@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -170,6 +171,54 @@ func TestBlockedEditOfABucketTurnsItsWebsiteOff(t *testing.T) {
 	f.ready(bucketKind, "photos", "website: {enabled: false}")
 
 	f.Expect(f.pageStatus()).To(gomega.Equal(http.StatusNotFound))
+}
+
+func TestBlockedEditOfABucketRemovesCORSOrigins(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
+	tier.Exhaustive(t)
+	t.Parallel()
+	const rules = "cors: {rules: [{allowedOrigins: [%s], allowedMethods: [GET]}]}, "
+	f := newFixture(t, 0)
+	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		if endpointOf(request) == "UpdateBucket" {
+			body, _ := io.ReadAll(request.Body)
+			request.Body = io.NopCloser(bytes.NewReader(body))
+			if bytes.Contains(body, []byte("added.example")) {
+				const refusal = `{"code":"InvalidRequest","message":"refused"}`
+				return &http.Response{StatusCode: http.StatusBadRequest, Body: io.NopCloser(strings.NewReader(refusal))}, nil
+			}
+		}
+		return http.DefaultTransport.RoundTrip(request)
+	}))
+	f.startServer()
+	f.ready(bucketKind, "photos", rules, "'https://kept.example', 'https://removed.example'")
+
+	f.apply(bucketKind, "photos", rules, "'https://kept.example', 'https://added.example'")
+
+	f.await(bucketKind, "photos", v1beta1.ReasonReconcileFailed)
+	f.Expect(f.observed("photos").CORS).
+		To(gomega.ConsistOf(gomega.HaveField("AllowedOrigins", gomega.ConsistOf("https://kept.example"))))
+}
+
+func TestSuspendedClusterLosesItsRemovedPublicEndpoint(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	const (
+		public    = ", publicEndpoint: {type: LoadBalancer}"
+		suspended = ", maintenance: {suspended: true}"
+	)
+	f := newFixture(t, 0)
+	f.startOperator(nil, nil)
+	f.startCluster(1)
+	exists := func() bool { return f.Exists("Service", "garage-rpc") }
+	f.apply(clusterKind, "garage", clusterSpec+public, 1, 1)
+	f.Eventually(exists).Should(gomega.BeTrue())
+	f.apply(clusterKind, "garage", clusterSpec+public+suspended, 1, 1)
+	f.Consistently(exists, time.Second).Should(gomega.BeTrue())
+
+	f.apply(clusterKind, "garage", clusterSpec+suspended, 1, 1)
+
+	f.Eventually(exists).Should(gomega.BeFalse())
 }
 
 func TestBlockedEditOfAKeyEndsItsValidity(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
@@ -26,13 +27,56 @@ var serviceTypes = []corev1.ServiceType{
 	corev1.ServiceTypeClusterIP, corev1.ServiceTypeNodePort, corev1.ServiceTypeLoadBalancer,
 }
 
-// NarrowServices closes what the clients' Services expose and the spec no longer does. It needs no valid spec, and
+// NarrowServices closes what the cluster's Services expose and the spec no longer does. It needs no valid spec, and
 // writes only if the rest of the edit is blocked, because Run has otherwise applied the Services. A suspended
 // cluster keeps a Service that the user has edited.
 func NarrowServices(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) error {
 	clientsErr := narrowService(ctx, env, cluster, render.ServiceName(cluster.Name))
 	gatewaysErr := narrowService(ctx, env, cluster, render.GatewayName(cluster.Name))
-	return errors.Join(clientsErr, gatewaysErr)
+	endpointsErr := deletePublicEndpoints(ctx, env, cluster)
+	return errors.Join(clientsErr, gatewaysErr, endpointsErr)
+}
+
+// deletePublicEndpoints deletes the Services of a removed publicEndpoint. One that only changes its form stays, because
+// other sites need it until its successor exists.
+func deletePublicEndpoints(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) error {
+	var list corev1.ServiceList
+	labels := client.MatchingLabels{v1beta2.LabelCluster: cluster.Name, v1beta2.LabelPublicEndpoint: "true"}
+	if err := env.Client.List(ctx, &list, client.InNamespace(cluster.Namespace), labels); err != nil {
+		return fmt.Errorf("listing the Services of publicEndpoint: %w", err)
+	}
+
+	var errs []error
+	for i := range list.Items {
+		errs = append(errs, deleteIfWithdrawn(ctx, env, cluster, &list.Items[i]))
+	}
+	return errors.Join(errs...)
+}
+
+func deleteIfWithdrawn(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, live *corev1.Service) error {
+	isLeftToUser := cluster.Spec.Maintenance.IsSuspended() && isEditedByHand(live, env.Applier.Owner)
+	if !metav1.IsControlledBy(live, cluster) || live.DeletionTimestamp != nil || isLeftToUser {
+		return nil
+	}
+
+	node := &v1beta1.GarageNode{}
+	if name := live.Spec.Selector[v1beta2.LabelNode]; name != "" {
+		err := env.Client.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: name}, node)
+		if client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("reading GarageNode %s: %w", name, err)
+		}
+	}
+	inherits := cluster.Spec.PublicEndpoint.Type != "" && !node.IsGateway()
+	if inherits || node.Spec.PublicEndpoint.Type != "" {
+		return nil
+	}
+
+	if err := env.Applier.Delete(ctx, live, apply.At(live)); err != nil {
+		return err
+	}
+	env.Events.Action(cluster, live, "ServiceNarrowed", "Delete",
+		"Deleted Service "+live.Name+", because the spec no longer has its publicEndpoint")
+	return nil
 }
 
 func narrowService(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, name string) error {

@@ -102,7 +102,7 @@ type syncer struct {
 // hasBucket reports whether the status names a bucket that the GarageBucket has created, adopted or reclaimed.
 func hasBucket(bucket *v1beta1.GarageBucket) bool { return bucket.Status.BucketID != "" }
 
-// syncWithRoute withdraws the website and updates its route even if the bucket has a problem.
+// syncWithRoute withdraws the website and CORS rules, and updates the route, even if the bucket has a problem.
 func syncWithRoute(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
 	err := sync(ctx, session, bucket)
 	if resource.IsSkip(err) {
@@ -111,7 +111,9 @@ func syncWithRoute(ctx context.Context, session *managed.Session, bucket *v1beta
 
 	var revokeErr error
 	if err != nil { // the cluster's own problems are in err already
-		revokeErr = resource.IgnoreProblem(revokeWebsite(ctx, session, bucket))
+		websiteErr := revokeWebsite(ctx, session, bucket)
+		corsErr := revokeCORS(ctx, session, bucket)
+		revokeErr = cmp.Or(resource.IgnoreProblem(websiteErr), resource.IgnoreProblem(corsErr))
 	}
 	routeErr := website.Sync(ctx, session, bucket)
 	return cmp.Or(revokeErr, err, routeErr)
