@@ -270,7 +270,7 @@ func (r *run) record(path string) (save func(title string)) {
 
 // saveLoadLog keeps the output of the load generator, which lists the changes that the clients have made.
 func (r *run) saveLoadLog(path string) {
-	output, err := r.Kubectl(r.Context(), "logs", "--namespace", r.Namespace, "deployment/ledger")
+	output, err := r.loadLog(r.Context())
 	if err != nil {
 		r.Logf("the log of the load generator is unavailable: %v", err)
 		return
@@ -430,4 +430,8 @@ func (r *run) servers(ctx context.Context) ([]corev1.Pod, error) {
 	return slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool {
 		return pod.Spec.NodeName == "" || pod.Spec.RestartPolicy != corev1.RestartPolicyAlways
 	}), err
+}
+
+func (r *run) loadLog(ctx context.Context) (string, error) {
+	return r.Kubectl(ctx, "logs", "--namespace", r.Namespace, "deployment/ledger")
 }

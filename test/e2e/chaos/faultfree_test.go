@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
+	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
 	"github.com/holdfast-dev/holdfast/test/cluster/images"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
@@ -46,7 +47,7 @@ type faultFreeRun struct {
 func (r *run) runWithoutFaults() {
 	f := faultFreeRun{run: r, judge: &falsealarm.Judge{
 		Client: r.Client, Cluster: r.cluster(r.Namespace), Plugin: r.pluginOutput, Logf: r.history.Printf,
-		Single: regexp.MustCompile(`/ledger_single`),
+		Single: regexp.MustCompile(`/ledger_single`), LoadLog: r.loadLog,
 	}}
 
 	f.rest()
@@ -113,6 +114,7 @@ func (f faultFreeRun) watchUntil(what string, isOperating bool, isDone func([]re
 func (f faultFreeRun) failOnAlarms(isOperating bool) {
 	alarms, err := f.judge.Check(f.Context(), isOperating)
 	f.Must(err)
+	f.acceptDifferences()
 
 	for _, alarm := range alarms {
 		if alarm.Kind == falsealarm.Stalled && *shortDelay {
@@ -120,6 +122,20 @@ func (f faultFreeRun) failOnAlarms(isOperating bool) {
 		}
 		f.history.Begin(NeedsUser, string(alarm.Kind), alarm.Detail)()
 		f.Errorf("false alarm at %s: %s", time.Now().Format(time.TimeOnly), alarm)
+	}
+}
+
+// acceptDifferences ends the correct suspicions, as their status suggests. A repair would restart a server during
+// further edits.
+func (f faultFreeRun) acceptDifferences() {
+	var ids []string
+	for _, suspected := range f.judge.Correct {
+		f.history.Printf("the user accepts the result of a missed edit: %s", suspected.Message)
+		ids = append(ids, suspected.ID)
+	}
+	if len(ids) > 0 {
+		consent := natscluster.AnnotationAcceptDifference + "=" + strings.Join(ids, ",")
+		f.Must(f.kubectl("annotate", "--overwrite", f.pruned[0], consent))
 	}
 }
 

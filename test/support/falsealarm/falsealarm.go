@@ -1,9 +1,11 @@
 // Package falsealarm judges what Holdfast reports about a NatsCluster or GarageCluster that has had no fault.
 //
-// Nothing excuses a report of damage, a suspicion, a repair, Stalled, or an unverified result outside the documented
-// limits. A running operation excuses a status other than Healthy, a closed disruption budget, and a refusal from
-// check-node. Data with one replica also excuses that refusal. Otherwise the status and check-node may object briefly,
-// in one of a hundred checks.
+// Nothing excuses a report of damage, a repair, Stalled, or an unverified result outside the documented limits. A
+// suspicion is correct only if the server was down while a client made that stream keep more.
+//
+// A running operation or a correct suspicion excuses a status other than Healthy, a closed disruption budget, and a
+// refusal from check-node. Data with one replica also excuses that refusal. Otherwise the status and check-node may
+// object briefly, in one of a hundred checks.
 package falsealarm
 
 import (
@@ -53,6 +55,9 @@ func (a Alarm) String() string { return string(a.Kind) + ": " + a.Detail }
 // gained a replica can need some time to copy it.
 const patience = 20 * time.Second
 
+// acceptanceTime is how long a correct suspicion, and the verification result that repeats it, may last.
+const acceptanceTime = 10 * time.Minute
+
 // SamplesPerObjection is the number of checks in which the status or check-node may object once.
 const SamplesPerObjection = 100
 
@@ -67,13 +72,20 @@ type Judge struct {
 	Single *regexp.Regexp
 	// Logf receives the objections that have not outlasted the patience.
 	Logf func(format string, args ...any)
+	// LoadLog, if set, returns the log of the NATS load generator. Without it, no suspicion is correct.
+	LoadLog func(ctx context.Context) (string, error)
 	// CountsEpisodes makes consecutive objections count once. It is for checks that follow each other so closely that
 	// one brief state spans several.
 	CountsEpisodes bool
 
 	// Samples counts the checks without an operation, and Objections those in which the status or check-node objected.
 	Samples, Objections int
+	// Correct has the correct suspicions of the last check. The caller must end them, or they become alarms.
+	Correct []natscluster.DamagedStream
 
+	late lateServers
+	// excusedSince is when the present series of checks with a correct report began, or zero.
+	excusedSince time.Time
 	// reported has the alarms that Check has returned, without their numbers, which change as clients write.
 	reported map[string]bool
 	// since has the time from which a kind of objection has lasted.
@@ -98,9 +110,14 @@ func (j *Judge) Check(ctx context.Context, isOperating bool) ([]Alarm, error) {
 	if err != nil {
 		return nil, err
 	}
-	alarms := status.alarms()
+	if j.LoadLog != nil {
+		if err := j.noteLateServers(ctx, status.SuspectedStreams); err != nil {
+			return nil, err
+		}
+	}
 
-	if isOperating {
+	alarms, isExcused := j.judgeStatus(status, isOperating)
+	if isOperating || isExcused {
 		clear(j.since)
 		j.generations = nil
 	} else {
@@ -120,6 +137,25 @@ func (j *Judge) Check(ctx context.Context, isOperating bool) ([]Alarm, error) {
 		j.reported[key] = true
 	}
 	return fresh, nil
+}
+
+// judgeStatus returns the alarms in the status, and whether it has a correct report that may still last. An operation
+// can delay the end of a report, and cause the next one.
+func (j *Judge) judgeStatus(status clusterStatus, isOperating bool) (alarms []Alarm, isExcused bool) {
+	alarms = status.alarms(&j.late)
+	all := status.alarms(&lateServers{})
+	if len(all) == len(alarms) {
+		j.excusedSince = time.Time{}
+		return alarms, false
+	}
+
+	if j.excusedSince.IsZero() || isOperating {
+		j.excusedSince = time.Now()
+	}
+	if time.Since(j.excusedSince) > acceptanceTime {
+		return all, false
+	}
+	return alarms, true
 }
 
 // CheckRate returns an error if the status or check-node has objected too often, or if there were too few checks to
@@ -164,12 +200,14 @@ func (j *Judge) readStatus(ctx context.Context) (clusterStatus, error) {
 }
 
 // alarms returns those that nothing excuses.
-func (s clusterStatus) alarms() (found []Alarm) {
+func (s clusterStatus) alarms(late *lateServers) (found []Alarm) {
 	for _, stream := range s.DamagedStreams {
 		found = append(found, Alarm{Damage, stream.Reason + ": " + stream.Message})
 	}
 	for _, stream := range s.SuspectedStreams {
-		found = append(found, Alarm{Suspicion, stream.Reason + ": " + stream.Message})
+		if !late.isExplained(stream) {
+			found = append(found, Alarm{Suspicion, stream.Reason + ": " + stream.Message})
+		}
 	}
 	if s.Repair != nil {
 		found = append(found, Alarm{Damage, s.Repair.Server + " is being repaired"})
@@ -187,7 +225,7 @@ func (s clusterStatus) alarms() (found []Alarm) {
 		switch {
 		case member.Result == common.Damaged:
 			found = append(found, Alarm{Damage, member.Name + ": " + member.Message})
-		case member.Result == common.Differs:
+		case member.Result == common.Differs && !late.explainsResult(member.Name, member.Message):
 			found = append(found, Alarm{Suspicion, member.Name + ": " + member.Message})
 		case member.Result == common.Unverified && !isDocumentedLimit(member.Message):
 			found = append(found, Alarm{Unverified, member.Name + ": " + member.Message})

@@ -43,7 +43,7 @@ func TestAlarmsOfAStatus(t *testing.T) {
 		}
 
 		var got []Kind
-		for _, alarm := range status.alarms() {
+		for _, alarm := range status.alarms(&lateServers{}) {
 			got = append(got, alarm.Kind)
 		}
 		if !slices.Equal(got, tc.want) {
