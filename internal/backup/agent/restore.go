@@ -35,10 +35,14 @@ type step struct {
 	isApplied bool
 }
 
-// hasOnlyNamedObjects reports whether the user has named each object. The copy has those, whatever else it lacks.
-func (s *step) hasOnlyNamedObjects() bool {
+// hasWholeSelection reports whether the copy has every selected object, whatever else it lacks. It has each key that
+// the user has named, because the restore would not have started otherwise.
+func (s *step) hasWholeSelection() bool {
 	bucket, ok := s.restorer.(*buckets.Restore)
-	return ok && len(bucket.Target.Objects.Keys) > 0 && len(bucket.Target.Objects.Prefixes) == 0
+	if !ok || bucket.Target.Objects.IsAll() {
+		return false
+	}
+	return len(bucket.Target.Objects.Prefixes) == 0 || s.record.HasAllOf(bucket.Target.Objects)
 }
 
 func (a *agent) restore(ctx context.Context) error {
@@ -270,7 +274,7 @@ func (a *agent) readBack(ctx context.Context, s *step) error {
 		return err
 	case found < item.Entries:
 		return failure.New(task.Differs, "the target has %d of the copy's %d entries", found, item.Entries)
-	case s.hasOnlyNamedObjects():
+	case s.hasWholeSelection():
 		return nil
 	case s.record.Unfinished:
 		return failure.New(task.Differs, "the copy is incomplete, because it was taken after an unfinished restore or copy")

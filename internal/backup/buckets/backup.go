@@ -82,6 +82,11 @@ func (c *Client) Backup(
 	if item.Lacks > 0 {
 		item.Problem = item.Failed("%v", b.unreadable.describe("cannot be read")).Problem
 	}
+	if b.unreadable.count == len(b.unreadable.named) {
+		for _, object := range b.unreadable.named {
+			item.Unread = append(item.Unread, object.Key)
+		}
+	}
 	return item, nil
 }
 

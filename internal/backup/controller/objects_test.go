@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
@@ -71,5 +72,32 @@ func TestASelectionOfObjectsSettlesNoUnfinishedRestore(t *testing.T) {
 		routes, _, err := planRestore(restoreOf(t, fields).Spec, "default", restored)
 		g.Expect(err).NotTo(gomega.HaveOccurred())
 		g.Expect(settlementsOf(routes, &task.Result{Items: restored})).To(gomega.HaveLen(want), fields)
+	}
+}
+
+func TestOnlyMissingLeavesABucketUnfinishedOnlyIfItLacksUnnamedObjects(t *testing.T) {
+	for name, c := range map[string]struct {
+		fields          string
+		found, restored int64
+		want            sources.Outcome
+	}{
+		"one refused object": {fields: "onlyMissing: true", found: 9, want: sources.NoWorse},
+		"lost bucket":        {fields: "onlyMissing: true", found: 9, restored: 9, want: sources.Unfinished},
+		"stopped halfway":    {fields: "onlyMissing: true", found: 5, want: sources.Unfinished},
+		"full restore":       {fields: "buckets: {include: [data]}", found: 9, want: sources.Unfinished},
+	} {
+		g := gomega.NewWithT(t)
+		result := &task.Result{
+			Items: []task.Item{{Kind: task.Bucket, Source: "garage", Name: "data", Entries: 10, Found: &c.found}},
+		}
+		result.Restored = c.restored
+		result.FailedObjects = []task.FailedObject{{Bucket: "garage/data", Key: "refused"}}
+		routes, _, err := planRestore(restoreOf(t, c.fields).Spec, "default", result.Items)
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+
+		settlements := settlementsOf(routes, result)
+
+		g.Expect(settlements).To(gomega.HaveLen(1), name)
+		g.Expect(settlements[0].outcomes).To(gomega.HaveKeyWithValue("data", c.want), name)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
@@ -55,6 +57,8 @@ func settlementsOf(routes []route, result *task.Result) (all []settlement) {
 			switch {
 			case item.Restored:
 				outcomes[target.As] = sources.Finished
+			case isWritten && route.onlyMissing && lacksOnlyNamedObjects(result, item):
+				outcomes[target.As] = sources.NoWorse
 			case isWritten:
 				outcomes[target.As] = sources.Unfinished
 			case !wasUnavailable:
@@ -68,7 +72,17 @@ func settlementsOf(routes []route, result *task.Result) (all []settlement) {
 	return all
 }
 
-// settle removes the records of the buckets that the named Job has finished, or has not touched.
+// lacksOnlyNamedObjects reports whether the Job has gone through a bucket that already had some of the copy's objects,
+// and names each object that it has not restored. A bucket that had none was lost, and so is half restored.
+func lacksOnlyNamedObjects(result *task.Result, item task.Item) bool {
+	found := ptr.Deref(item.Found, 0)
+	named := lists.Count(result.FailedObjects, func(object task.FailedObject) bool {
+		return object.Bucket == item.Source+"/"+item.Name
+	})
+	return found > result.Restored && found+int64(named) >= item.Entries
+}
+
+// settle removes the records of the buckets that the named Job has finished, or has left no worse than they were.
 func (r *restore) settle(ctx context.Context, job string, settlements []settlement) error {
 	for _, s := range settlements {
 		cluster, err := r.Cluster(ctx, s.to)

@@ -71,6 +71,9 @@ type Item struct {
 	// Seeds has the hashes of the NATS identity seeds that each Secret has had, in the order of their appearance.
 	Seeds map[string][]string `json:"seeds,omitempty"`
 
+	// Unread has the keys of the objects that a bucket's copy lacks. It is empty if they are too many to name.
+	Unread []string `json:"unread,omitempty"`
+
 	// The other fields are those of a stream. Fingerprint changes with its configuration, messages and consumers.
 	task.Upkeep
 	Fingerprint  string `json:"fingerprint,omitempty"`
@@ -80,6 +83,16 @@ type Item struct {
 	LostBy string   `json:"lostBy,omitempty"`
 	// SourceDamaged is true if a NatsCluster reported damage in the only replica.
 	SourceDamaged bool `json:"sourceDamaged,omitempty"`
+}
+
+// HasAllOf reports whether the copy of a bucket is known to lack none of the selected objects.
+func (i Item) HasAllOf(selection task.ObjectSelection) bool {
+	if i.Unfinished || int64(len(i.Unread)) < i.Lacks {
+		return false
+	}
+	return !slices.ContainsFunc(selection.Ranges(), func(selected task.KeyRange) bool {
+		return slices.ContainsFunc(i.Unread, selected.Contains)
+	})
 }
 
 // Folder returns the item's folder within any run. It identifies the item.

@@ -145,6 +145,9 @@ const (
 	Unfinished Outcome = iota
 	// Untouched means that the Job has written nothing.
 	Untouched
+	// NoWorse means that the Job has only added objects, and has named the few that the bucket still lacks. Like
+	// Untouched, it ends only the Job's own record.
+	NoWorse
 	// Finished means that the bucket has every object that the Job was to write.
 	Finished
 )

@@ -93,6 +93,8 @@ func TestUnreadableObjectAffectsOnlyItself(t *testing.T) {
 	expectFailure(t, s.restoreBucket(3, target), task.Differs, `["private"]`)
 	expectEqual(t, "objects", target.keys(), []string{"plain", "private", "recent"})
 	expectEqual(t, "the last readable version", string(target.get("private")), "readable")
+	expectSuccess(t, s.restoreMissing(3, target, prefixes("pl", "recent")))
+	expectFailure(t, s.restoreMissing(3, target, prefixes("p")), task.Differs, `["private"]`)
 	expectEqual(t, "what the last run lacks", copies(expectSuccess(t, s.task(task.Inspect, 4)).Missing),
 		[]string{"source@"})
 }
