@@ -420,6 +420,37 @@ func TestRemovedClientCAEndsWithoutTheRestOfTheEdit(t *testing.T) {
 	l.Expect(l.admits("tls", l.presenting(l.clients, "a"))).To(gomega.BeTrue())
 }
 
+func TestFirstClientCAAppliesWithoutTheRestOfTheEdit(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	cluster := plain("demo", 1)
+	l := startSecured(t, cluster)
+	l.Add(cluster)
+	l.untilSteady("demo")
+	from := l.mark()
+	admitsAnyone := func() bool { return l.admits("tls", l.presenting(nil, "")) }
+	l.Expect(admitsAnyone()).To(gomega.BeTrue())
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
+		blockSpec(s)
+		s.TLS.ClientAuth = verified
+	})
+
+	l.Eventually(admitsAnyone).Should(gomega.BeFalse())
+	l.Expect(l.admits("tls", l.presenting(l.clients, "a"))).To(gomega.BeTrue())
+
+	t.Log("The controller can still reload the server, so reverting the edit needs no restart")
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
+		s.ExtraConfig.Inline = nil
+		s.TLS.ClientAuth = v1beta1.ClientAuth{}
+	})
+
+	l.untilSteady("demo")
+	l.Expect(admitsAnyone()).To(gomega.BeTrue())
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+}
+
 func TestRemovedClientCARestartsABlockedServerWithoutASystemUser(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()

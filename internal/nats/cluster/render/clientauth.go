@@ -124,7 +124,42 @@ func WithClientCAs(from *corev1.ConfigMap, replace func(listener string, trusted
 	if err := kjson.Unmarshal(natsconf.JSON(from.Data[ConfigKey]), &settings); err != nil || settings == nil {
 		return nil // no server runs such a file
 	}
+	return withFiles(from, settings, files)
+}
 
+// WithFirstClientCAs is like WithClientCAs for the listeners that have TLS, and do not check client certificates yet.
+// It makes each of those that has a bundle require a certificate.
+func WithFirstClientCAs(from *corev1.ConfigMap, bundles map[string][]byte) *corev1.ConfigMap {
+	var settings object
+	if len(bundles) == 0 || kjson.Unmarshal(natsconf.JSON(from.Data[ConfigKey]), &settings) != nil {
+		return nil
+	}
+
+	files := map[string]string{}
+	for listener, bundle := range bundles {
+		section := settings
+		if listener != Client {
+			section, _ = settings[listener].(object)
+		}
+		block, hasTLS := section["tls"].(object)
+		if !hasTLS || block["ca_file"] != nil || len(bundle) == 0 {
+			continue
+		}
+
+		key := clientCAKey(listener, nil) // see HasReplacedClientCAs
+		files[key] = string(bundle)
+		block["ca_file"] = dirConfig + "/" + key
+		block["verify"] = true
+	}
+
+	if len(files) == 0 {
+		return nil
+	}
+	return withFiles(from, settings, files)
+}
+
+// withFiles returns the ConfigMap with the settings and the files, under a revision of its own.
+func withFiles(from *corev1.ConfigMap, settings object, files map[string]string) *corev1.ConfigMap {
 	revision := digest.Of([]any{settings, files})[:digestLength]
 	settings["server_metadata"] = object{metadataRevision: revision}
 	next := withSettings(from, settings)
@@ -133,7 +168,7 @@ func WithClientCAs(from *corev1.ConfigMap, replace func(listener string, trusted
 	return next
 }
 
-// HasReplacedClientCAs reports whether the ConfigMap has CAs from WithClientCAs.
+// HasReplacedClientCAs reports whether the ConfigMap has CAs from WithClientCAs or WithFirstClientCAs.
 func HasReplacedClientCAs(config *corev1.ConfigMap) bool {
 	for key, listener := range clientCAsIn(config) {
 		if key != clientCAKey(listener, []byte(config.Data[key])) {

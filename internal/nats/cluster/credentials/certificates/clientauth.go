@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -50,6 +51,10 @@ func (c copier) readClientCAs(ctx context.Context, result *Result) error {
 		return nil
 	}
 
+	// Servers with TLS require a certificate even while the spec is blocked. See WithdrawClientCAs.
+	c.create = c.create || slices.ContainsFunc(c.snap.Known(), func(server observe.Server) bool {
+		return server.Pod != nil && render.ClientCertificate(server.Pod) != ""
+	})
 	own, _, err := c.update(ctx, render.ControllerTLSSecretName(cluster.Name), nil, rotation.controller)
 	if own != nil {
 		result.ClientCAs[render.Client] = slices.Concat(result.ClientCAs[render.Client],

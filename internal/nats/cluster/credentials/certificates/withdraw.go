@@ -3,6 +3,7 @@ package certificates
 import (
 	"context"
 	"crypto/x509"
+	"maps"
 	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -19,7 +20,8 @@ import (
 // because that is blocked or needs a restart. It replaces only the CA files in their ConfigMaps, and returns the
 // reloads that are pending. changes is empty if the reconcile stopped before the reloads.
 //
-// A server without a system user gets the files only if isRolloutBlocked. Package credentialrestart then restarts it.
+// If isRolloutBlocked, it also applies a listener's first CAs, and writes the files of a server without a system user,
+// which package credentialrestart then restarts. Otherwise the rollout does both, and stops if it locks clients out.
 //
 // A file keeps its name, which then differs from its content's. That shows after a crash that a reload may be pending.
 func WithdrawClientCAs(
@@ -40,6 +42,9 @@ func WithdrawClientCAs(
 		next := render.WithClientCAs(server.ConfigMap, func(listener string, trusted []byte) []byte {
 			return withoutRemovedCAs(trusted, certs.ClientCAs[listener])
 		})
+		if next == nil && isRolloutBlocked {
+			next = render.WithFirstClientCAs(server.ConfigMap, usableCAs(certs, canReload))
+		}
 		if next == nil && !reload.TrustsRemovedCAs(server, process) {
 			continue
 		}
@@ -57,13 +62,27 @@ func WithdrawClientCAs(
 			}
 			if canReload {
 				env.Events.Action(snap.Cluster, next, "ReloadStarted", "Reload",
-					"Reloading server "+server.Name+" without the removed client CAs")
+					"Reloading server "+server.Name+" with the spec's client CAs")
 			}
 		case canReload && reloader != nil:
 			_ = reloader(ctx, process.ID) // repeated until the server reports the revision
 		}
 	}
 	return pending
+}
+
+// usableCAs returns the bundles by listener, except one that would lock out the controller. That of the client port has
+// the controller's certificate only if the spec keeps the system user.
+func usableCAs(certs Result, hasSystemUser bool) map[string][]byte {
+	bundles := maps.Clone(certs.ClientCAs)
+	if hasSystemUser && !slices.ContainsFunc(rootsOf(bundles[render.Client]), isController) {
+		delete(bundles, render.Client)
+	}
+	return bundles
+}
+
+func isController(certificate *x509.Certificate) bool {
+	return certificate.Subject.CommonName == controllerName
 }
 
 // withoutRemovedCAs returns the bundle that replaces trusted, or nil if wanted removes no CA or is unknown. The
@@ -73,7 +92,7 @@ func withoutRemovedCAs(trusted, wanted []byte) []byte {
 	missing := lists.Filter(rootsOf(trusted), func(ca *x509.Certificate) bool {
 		return !slices.ContainsFunc(next, ca.Equal)
 	})
-	own := lists.Filter(missing, func(ca *x509.Certificate) bool { return ca.Subject.CommonName == controllerName })
+	own := lists.Filter(missing, isController)
 	if len(next) == 0 || len(own) == len(missing) {
 		return nil
 	}

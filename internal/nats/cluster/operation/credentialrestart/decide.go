@@ -30,7 +30,7 @@ const lastDay = 24 * time.Hour
 // The causes of a restart that revokes access.
 const (
 	acceptsOldLogins = "still accepts the previous logins"
-	trustsRemovedCA  = "still trusts a removed client CA"
+	trustsRemovedCA  = "still accepts clients that tls.clientAuth refuses"
 )
 
 // Credentials are what the servers' Secrets contain.
