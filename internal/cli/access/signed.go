@@ -40,6 +40,11 @@ func readSignedAccount(ctx context.Context, c *catalog.Catalog, key string, name
 	own, isKnown := all[key]
 	if isKnown {
 		found.name = own.resource.Namespace + "/" + own.resource.Name
+		if own.isDisabled(ctx, c) {
+			return account{name: found.name, notes: []string{
+				"The account is disabled or deleted. A server that has received this change admits none of its users.",
+			}}
+		}
 		found.notes = append(found.notes, own.caveats()...)
 		found.addImports(all, key)
 	} else {
@@ -62,6 +67,15 @@ func readSignedAccount(ctx context.Context, c *catalog.Catalog, key string, name
 		}
 	}
 	return found
+}
+
+// isDisabled reports whether the account allows no connections, or its NatsOperator has withdrawn it.
+func (a signedAccount) isDisabled(ctx context.Context, c *catalog.Catalog) bool {
+	ref := a.resource.Spec.OperatorRef
+	operator := catalog.Find[v1beta1.NatsOperator](ctx, c, ref.NamespaceFrom(a.resource.Namespace), ref.Name)
+	isOwn := func(deleted v1beta1.DeletedAccount) bool { return deleted.PublicKey == a.Subject }
+	isWithdrawn := operator != nil && slices.ContainsFunc(operator.Status.DeletedAccounts, isOwn)
+	return isWithdrawn || (a.Limits.Conn == 0 && a.Limits.LeafNodeConn == 0)
 }
 
 // caveats returns the reasons why others than the listed users and importers may have access.

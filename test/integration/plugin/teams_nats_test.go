@@ -273,6 +273,7 @@ func (n *natsTeams) leave(team *env.Fixture) {
 	n.Delete("NatsReferenceGrant", "team")
 	n.Eventually(func() any { return env.Get(n, "demo", &natsauth.NatsOperator{}).Status.DeletedAccounts }).
 		ShouldNot(gomega.BeEmpty())
+	n.Expect(n.run("status natsuser/app -n " + team.Namespace).stdout).To(gomega.ContainSubstring("account is disabled"))
 	team.Delete("NatsUser", "app")
 	team.Delete("NatsAccount", "idle")
 	team.AwaitGone("NatsAccount", "idle")
