@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // garageTeams is a Garage cluster in the fixture's namespace, and two teams. The first owns the bucket uploads.
@@ -100,7 +101,7 @@ func TestAccessToABucketIsWhatS3ClientsCanDo(t *testing.T) {
 	refs := []string{"garagebucket/uploads", "garagekey/app"}
 	before := g.countRequests(refs...)
 
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(tier.Seed(), 0))
 	admin, err := adminapi.New(g.server.Admin, realgarage.Token, nil)
 	g.Must(err)
 	uploads, err := admin.GetBucketByAlias(t.Context(), "uploads")

@@ -22,6 +22,7 @@ import (
 	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 const randomUsers = 24
@@ -147,7 +148,7 @@ func TestAccessAndUsageOfStaticAccounts(t *testing.T) {
 		return "{name: " + name + ", passwordSecretRef: {name: login, key: password}, " + more + "}"
 	}
 
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(tier.Seed(), 0))
 	names := []string{"admin", "responder"}
 	users := []string{user("admin", ""), user("responder", "permissions: {allowResponses: true}")}
 	for i := range randomUsers {
@@ -225,7 +226,7 @@ func TestAccessAndUsageOfJWTAccounts(t *testing.T) {
 	f.Create("NatsUser", "admin", in("shop"))
 	before := n.declareStreams("credentials: {secretKeyRef: {name: admin-creds}}")
 
-	random := rand.New(rand.NewPCG(seed, 1))
+	random := rand.New(rand.NewPCG(tier.Seed(), 1))
 	names := []string{"admin", "eu", "us", "viewer"}
 	f.Create("NatsUser", "eu", in("shop"), "role: regional")
 	f.Create("NatsUser", "us", in("shop"), "role: regional")

@@ -22,9 +22,6 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// seed selects the random users, keys and permissions.
-const seed = 1
-
 // newPlatform is newFixture on an API server of its own, because usage queries the clusters of all namespaces.
 func newPlatform(t *testing.T) *fixture {
 	t.Helper()
