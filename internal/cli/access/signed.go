@@ -38,13 +38,13 @@ func readSignedAccount(ctx context.Context, c *catalog.Catalog, key string, name
 
 	found := account{name: key, notes: []string{noteSignedElsewhere}}
 	own, isKnown := all[key]
+	if isWithdrawn(ctx, c, key, namespaces) || (isKnown && own.Limits.Conn == 0 && own.Limits.LeafNodeConn == 0) {
+		return account{name: key, notes: []string{
+			"The account is disabled or deleted. A server that has received this change admits none of its users.",
+		}}
+	}
 	if isKnown {
 		found.name = own.resource.Namespace + "/" + own.resource.Name
-		if own.isDisabled(ctx, c) {
-			return account{name: found.name, notes: []string{
-				"The account is disabled or deleted. A server that has received this change admits none of its users.",
-			}}
-		}
 		found.notes = append(found.notes, own.caveats()...)
 		found.addImports(all, key)
 	} else {
@@ -69,13 +69,13 @@ func readSignedAccount(ctx context.Context, c *catalog.Catalog, key string, name
 	return found
 }
 
-// isDisabled reports whether the account allows no connections, or its NatsOperator has withdrawn it.
-func (a signedAccount) isDisabled(ctx context.Context, c *catalog.Catalog) bool {
-	ref := a.resource.Spec.OperatorRef
-	operator := catalog.Find[v1beta1.NatsOperator](ctx, c, ref.NamespaceFrom(a.resource.Namespace), ref.Name)
-	isOwn := func(deleted v1beta1.DeletedAccount) bool { return deleted.PublicKey == a.Subject }
-	isWithdrawn := operator != nil && slices.ContainsFunc(operator.Status.DeletedAccounts, isOwn)
-	return isWithdrawn || (a.Limits.Conn == 0 && a.Limits.LeafNodeConn == 0)
+// isWithdrawn reports whether a NatsOperator has deleted or disabled the account with the given key.
+func isWithdrawn(ctx context.Context, c *catalog.Catalog, key string, namespaces []string) bool {
+	isSame := func(deleted v1beta1.DeletedAccount) bool { return deleted.PublicKey == key }
+	hasIt := func(operator *v1beta1.NatsOperator) bool {
+		return slices.ContainsFunc(operator.Status.DeletedAccounts, isSame)
+	}
+	return slices.ContainsFunc(catalog.All[v1beta1.NatsOperator](ctx, c, namespaces...), hasIt)
 }
 
 // caveats returns the reasons why others than the listed users and importers may have access.
