@@ -23,10 +23,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -52,22 +54,23 @@ const finalizer = v1beta2.FinalizerRevocation
 // revocationPoll is the retry interval while a deleted GarageCluster waits for its keys to be revoked.
 const revocationPoll = time.Second
 
+// batchDelay lets one reconcile of a protected GarageCluster cover the changes of many keys. Each reconcile lists all
+// keys, and reads two Secrets.
+const batchDelay = time.Second
+
+type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
+
 // Setup registers the reconciler with the manager.
 func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
 	r := reconciler{Env: env, started: sync.OnceValue(env.Clock.Now)}
-	users := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, user client.Object) []reconcile.Request {
-		namespace := user.GetNamespace()
-		switch user := user.(type) {
-		case *v1beta1.GarageKey:
-			namespace = managed.Locate(user, user.Spec.ClusterRef).Namespace
-		case *v1beta1.GarageBucket:
-			if !bucket.NeedsDeletedCluster(user) {
-				return nil
-			}
-			namespace = managed.Locate(user, user.Spec.ClusterRef).Namespace
-		}
-		return env.Requests(ctx, &v1beta2.GarageClusterList{}, client.InNamespace(namespace))
-	})
+	users := handler.Funcs{
+		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { r.enqueueFor(ctx, e.Object, q) },
+		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { r.enqueueFor(ctx, e.Object, q) },
+		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
+			r.enqueueFor(ctx, e.ObjectOld, q)
+			r.enqueueFor(ctx, e.ObjectNew, q)
+		},
+	}
 
 	gone := func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 		return reconcile.Result{}, r.deleteCopy(ctx, request.NamespacedName) // a user removed the finalizer
@@ -85,6 +88,34 @@ type reconciler struct {
 	managed.Env
 	// started returns the time of the first reconcile. Time before it does not count as an attempt to revoke.
 	started func() time.Time
+}
+
+// enqueueFor enqueues the GarageClusters that a changed resource may use. One that has to be protected or is being
+// deleted does not wait.
+func (r reconciler) enqueueFor(ctx context.Context, user client.Object, q queue) {
+	namespace := user.GetNamespace()
+	switch user := user.(type) {
+	case *v1beta1.GarageKey:
+		namespace = managed.Locate(user, user.Spec.ClusterRef).Namespace
+	case *v1beta1.GarageBucket:
+		if !bucket.NeedsDeletedCluster(user) {
+			return
+		}
+		namespace = managed.Locate(user, user.Spec.ClusterRef).Namespace
+	}
+
+	// The list fails only for a namespace that is not watched.
+	var clusters v1beta2.GarageClusterList
+	_ = r.Client.List(ctx, &clusters, client.InNamespace(namespace), client.UnsafeDisableDeepCopy)
+	for i := range clusters.Items {
+		cluster := &clusters.Items[i]
+		request := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(cluster)}
+		if controllerutil.ContainsFinalizer(cluster, finalizer) && cluster.DeletionTimestamp == nil {
+			q.AddAfter(request, batchDelay)
+		} else {
+			q.Add(request)
+		}
+	}
 }
 
 // Reconcile protects or releases one GarageCluster.
