@@ -92,7 +92,7 @@ func (u *userRun) sync(ctx context.Context) error {
 		return err
 	}
 	if err := u.CheckAccount(); err != nil {
-		return err
+		return u.unlessAccountIsQueued(err)
 	}
 
 	if creds.Key.Public == "" && u.IsReturning() {

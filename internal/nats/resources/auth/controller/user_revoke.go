@@ -65,6 +65,7 @@ func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
 	case revocation.Distributing:
 		err = resource.Waiting(v1beta1.ReasonDistributing,
 			"Waiting for every server to confirm the revocation.").With(u.accountID.Inspect(v1beta1.ConditionDistributed))
+		err = u.unlessJustRevoked(err)
 	case revocation.Kicking:
 		err = u.kick(ctx)
 		if err != nil {
