@@ -35,14 +35,20 @@ type step struct {
 	isApplied bool
 }
 
-// hasWholeSelection reports whether the copy has every selected object, whatever else it lacks. It has each key that
-// the user has named, because the restore would not have started otherwise.
+// hasWholeSelection reports whether the copy has every selected object, whatever else it lacks. Having its key is
+// not enough, because a copy keeps the last readable version of an object that the backup could not read.
 func (s *step) hasWholeSelection() bool {
 	bucket, ok := s.restorer.(*buckets.Restore)
 	if !ok || bucket.Target.Objects.IsAll() {
 		return false
 	}
-	return len(bucket.Target.Objects.Prefixes) == 0 || s.record.HasAllOf(bucket.Target.Objects)
+
+	selection := bucket.Target.Objects
+	record := *s.record // its totals are those of the selection
+	if len(selection.Prefixes) == 0 && record.Entries == int64(len(selection.Ranges())) {
+		record.Unfinished = false // the half-restored bucket had every named key
+	}
+	return record.HasAllOf(selection)
 }
 
 func (a *agent) restore(ctx context.Context) error {

@@ -95,6 +95,8 @@ func TestUnreadableObjectAffectsOnlyItself(t *testing.T) {
 	expectEqual(t, "the last readable version", string(target.get("private")), "readable")
 	expectSuccess(t, s.restoreMissing(3, target, prefixes("pl", "recent")))
 	expectFailure(t, s.restoreMissing(3, target, prefixes("p")), task.Differs, `["private"]`)
+	expectSuccess(t, s.restoreMissing(3, target, exactKeys("plain")))
+	expectFailure(t, s.restoreMissing(3, target, exactKeys("private")), task.Differs, `["private"]`)
 	expectEqual(t, "what the last run lacks", copies(expectSuccess(t, s.task(task.Inspect, 4)).Missing),
 		[]string{"source@"})
 }
