@@ -420,6 +420,29 @@ func TestRemovedClientCAEndsWithoutTheRestOfTheEdit(t *testing.T) {
 	l.Expect(l.admits("tls", l.presenting(l.clients, "a"))).To(gomega.BeTrue())
 }
 
+func blockFirstClientCA(s *v1beta1.NatsClusterSpec) {
+	blockSpec(s)
+	s.TLS.ClientAuth = verified
+}
+
+func TestFirstClientCARestartsABlockedServerAsPlanned(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	cluster := plain("demo", 1)
+	l := startSecured(t, cluster)
+	cluster.Spec.SystemUser.Enabled = new(false)
+	l.Add(cluster)
+	l.untilSteady("demo")
+
+	l.Expect(l.previewChange(blockFirstClientCA)).To(gomega.ContainElement(plannedStep(preview.Restart, "tls.clientAuth")))
+	l.change("demo", blockFirstClientCA)
+
+	l.Eventually(func() bool {
+		return !l.admits("tls", l.presenting(nil, "")) && l.admits("tls", l.presenting(l.clients, "a"))
+	}).Should(gomega.BeTrue())
+}
+
 func TestFirstClientCAAppliesWithoutTheRestOfTheEdit(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()
@@ -432,10 +455,9 @@ func TestFirstClientCAAppliesWithoutTheRestOfTheEdit(t *testing.T) {
 	admitsAnyone := func() bool { return l.admits("tls", l.presenting(nil, "")) }
 	l.Expect(admitsAnyone()).To(gomega.BeTrue())
 
-	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
-		blockSpec(s)
-		s.TLS.ClientAuth = verified
-	})
+	l.Expect(l.previewChange(blockFirstClientCA)).To(
+		gomega.ContainElement(plannedStep(preview.Reload, "new connections need a certificate")))
+	l.change("demo", blockFirstClientCA)
 
 	l.Eventually(admitsAnyone).Should(gomega.BeFalse())
 	l.Expect(l.admits("tls", l.presenting(l.clients, "a"))).To(gomega.BeTrue())

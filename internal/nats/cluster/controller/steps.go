@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -429,6 +430,7 @@ func (r *reconciliation) restartForCredentials(ctx context.Context, end outcome.
 
 	wanted := credentialrestart.Credentials{
 		AccountsRevision: r.accounts.Revision, Extended: r.accounts.Extended, Certificates: r.certs.Usable(),
+		UnwrittenCAs: slices.Sorted(maps.Keys(r.report.CAReload.Restarts())),
 	}
 	r.report.Credentials = credentialrestart.Run(ctx, r.env, r.snap, wanted)
 }

@@ -23,6 +23,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
 
+// refusesCertificates describes a reload for a removed client CA, or for a listener's first one.
+const refusesCertificates = "new connections need a certificate from the CAs in tls.clientAuth"
+
 // Preview describes the results of a dry run. failed is true if it ended with an error.
 func Preview(r Report, failed bool) (steps preview.Steps) {
 	snap := r.snapshot()
@@ -71,11 +74,18 @@ func previewCredentials(r Report) (steps preview.Steps) {
 	steps.Add(preview.Reload, "changed logins apply, removed users are disconnected, and removed permissions and "+
 		"imports end, even so", r.Accounts.Pending...)
 	steps = append(steps, previewRetention(r.Accounts.Retention)...)
-	steps.Add(preview.Reload, "removed client CAs are no longer trusted, even so", r.CAReload.Pending()...)
+	steps.Add(preview.Reload, refusesCertificates+", even so", r.CAReload.Pending()...)
 	steps.Add(preview.Update, "removed peers and ports are closed, even so", r.Narrowed...)
-	steps.Add(preview.Restart, "a changed login or certificate applies even so, and cannot be reloaded",
-		r.Credentials.Pending...)
+	steps = append(steps, previewCredentialRestarts(r)...)
 	steps.Gates(lists.Filter(r.Credentials.Waits, preview.Refuses)...)
+	return steps
+}
+
+// previewCredentialRestarts describes the restarts that do not wait for a blocked edit or rollout.
+func previewCredentialRestarts(r Report) (steps preview.Steps) {
+	steps.Add(preview.Restart, "a changed login, certificate or tls.clientAuth applies even if the edit is blocked, "+
+		"and cannot be reloaded", r.Credentials.Pending...)
+	steps.Discard("the servers restart to end access", r.Credentials.Loss)
 	return steps
 }
 
@@ -102,7 +112,8 @@ func previewRollout(r Report) (steps preview.Steps) {
 	steps.Add(preview.Reload, "no restart is needed"+newRefusals(r), r.Reload.Pending()...)
 	steps.Note(preview.Caution, describeConnectedClients(r))
 	steps.Add(preview.Reload, "the users or accounts change", r.Accounts.Pending...)
-	steps.Add(preview.Reload, "removed client CAs are no longer trusted", r.CAReload.Pending()...)
+	steps.Add(preview.Reload, refusesCertificates, r.CAReload.Pending()...)
+	steps = append(steps, previewCredentialRestarts(r)...)
 	steps = append(steps, previewRetention(r.Accounts.Retention)...)
 	steps.Note(preview.Unknown, wait.Describe(r.Accounts.Problem))
 	steps.Note(preview.Wait, r.Accounts.LockedOut.Cause)

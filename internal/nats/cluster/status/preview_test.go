@@ -27,6 +27,16 @@ func TestPreviewStatesEveryLoss(t *testing.T) {
 		change func(*Report)
 		want   string
 	}{
+		"a restart that ends access while the rollout waits": {
+			change: func(r *Report) { r.Credentials.Loss = file }, want: file.String(),
+		},
+		"a restart that ends access while the edit is blocked": {
+			change: func(r *Report) {
+				r.Blocker = step.Invalid("the token is missing")
+				r.Credentials.Loss = file
+			},
+			want: file.String(),
+		},
 		"no change":           {change: func(*Report) {}, want: ""},
 		"restart":             {change: restart, want: memory.String()},
 		"pending certificate": {change: func(r *Report) { r.Waiting = []wait.Wait{{}} }, want: memory.String()},

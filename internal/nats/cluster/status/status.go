@@ -106,7 +106,7 @@ type Report struct {
 	Resolved links.Resolved
 	// Narrowed lists the objects that admit fewer peers although the spec is not applied, as Kind/name.
 	Narrowed []string
-	// CAReload has the servers that reload only to end the trust in a removed client CA.
+	// CAReload has the servers that reload only to apply a first or a removed client CA.
 	CAReload reload.Plan
 	// Withdrawal describes the leaf remotes that have no grant or were removed.
 	Withdrawal leafrevocation.Result

@@ -22,6 +22,7 @@ import (
 //
 // If isRolloutBlocked, it also applies a listener's first CAs, and writes the files of a server without a system user,
 // which package credentialrestart then restarts. Otherwise the rollout does both, and stops if it locks clients out.
+// A dry run writes no file that would show the need for such a restart, so it returns the restart too.
 //
 // A file keeps its name, which then differs from its content's. That shows after a crash that a reload may be pending.
 func WithdrawClientCAs(
@@ -51,13 +52,15 @@ func WithdrawClientCAs(
 
 		if canReload {
 			pending.Changes = append(pending.Changes, reload.Change{Server: server.Name, Need: reload.Confirm})
+		} else if env.DryRun {
+			pending.Changes = append(pending.Changes, reload.Change{Server: server.Name, Need: reload.Restart})
 		}
 		switch {
 		case env.DryRun:
 		case next != nil:
 			next = reload.ToReload(next, env.Clock.Now())
 			if err := env.Applier.ApplyAt(ctx, snap.Cluster, next, apply.At(server.ConfigMap)); err != nil {
-				log.FromContext(ctx).Error(err, "Cannot remove a client CA", "server", server.Name)
+				log.FromContext(ctx).Error(err, "Cannot update the client CAs", "server", server.Name)
 				continue
 			}
 			if canReload {

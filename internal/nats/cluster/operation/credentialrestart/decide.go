@@ -7,6 +7,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
@@ -33,6 +34,8 @@ const (
 	trustsRemovedCA  = "still accepts clients that tls.clientAuth refuses"
 )
 
+func revokes(why string) bool { return why == acceptsOldLogins || why == trustsRemovedCA }
+
 // Credentials are what the servers' Secrets contain.
 type Credentials struct {
 	// AccountsRevision identifies the logins. It is "" if there are none, or they are unknown.
@@ -41,6 +44,8 @@ type Credentials struct {
 	Extended []string
 	// Certificates needs only the usable certificates.
 	Certificates render.Output
+	// UnwrittenCAs has the servers whose client CAs a dry run would have replaced.
+	UnwrittenCAs []string
 }
 
 // Plan describes the servers that need a restart.
@@ -49,6 +54,8 @@ type Plan struct {
 	Pending []string
 	// Waits has one entry for those, and one for the first server whose restart is unsafe.
 	Waits []wait.Wait
+	// Loss is what the pending restarts discard without waiting, because they end access.
+	Loss loss.Loss
 
 	// next is the server whose Pod to delete now, or "". why says what is outdated.
 	next, why string
@@ -76,6 +83,9 @@ func decide(snap observe.Snapshot, wanted Credentials, unschedulable map[string]
 
 		plan.Pending = append(plan.Pending, server.Name)
 		causes = append(causes, server.Name+" "+why)
+		if revokes(why) {
+			plan.Loss = append(plan.Loss, disruption.StartLoss(server, snap.Settled).Without(plan.Loss)...)
+		}
 		if mayRestart && plan.next == "" {
 			plan.next = server.Name
 			plan.why = why
@@ -107,7 +117,7 @@ func whyOutdated(snap observe.Snapshot, server observe.Server, wanted Credential
 	case canReload:
 	case hasOldLogins && !slices.Contains(wanted.Extended, process.AccountsRevision):
 		return acceptsOldLogins
-	case reload.TrustsRemovedCAs(server, process):
+	case reload.TrustsRemovedCAs(server, process), slices.Contains(wanted.UnwrittenCAs, server.Name):
 		return trustsRemovedCA
 	case hasOldLogins:
 		return "lacks the additions to spec.staticAuth"
@@ -148,8 +158,7 @@ func checkSafe(
 	if damaged := damage.CheckUrgentStop(snap, server); damaged.Blocks() {
 		return closed(damaged.Cause).With(damaged.Remedies...).With(restart)
 	}
-	revokes := why == acceptsOldLogins || why == trustsRemovedCA
-	if harmful := disruption.CheckStart(snap, server.Name); harmful.Blocks() && !revokes {
+	if harmful := disruption.CheckStart(snap, server.Name); harmful.Blocks() && !revokes(why) {
 		return closed(harmful.Cause).With(harmful.Remedies...)
 	}
 	if unschedulable.Blocks() {

@@ -49,6 +49,17 @@ func TestRemovedClientCADoesNotWaitForTheLossOfAStart(t *testing.T) {
 	gomega.NewWithT(t).Expect(s.decide().next).To(gomega.Equal("q-1"))
 }
 
+func TestDryRunPredictsTheRestartForAClientCAAndItsLoss(t *testing.T) {
+	g := gomega.NewWithT(t)
+	s := newSceneWithSealedStream()
+	s.wanted.UnwrittenCAs = []string{"q-0", "q-1"}
+
+	plan := s.decide()
+
+	g.Expect(plan.Pending).To(gomega.Equal([]string{"q-0", "q-1"}))
+	g.Expect(plan.Loss).To(gomega.HaveLen(1))
+}
+
 func TestRenewedCertificateWaitsForTheLossOfAStart(t *testing.T) {
 	g := gomega.NewWithT(t)
 	s := newSceneWithSealedStream()
