@@ -4,7 +4,7 @@
 // written for this list are in files named conformance_test.go. A scenario in which Holdfast differs on purpose also
 // quotes the page that says so, and its tests show what Holdfast does instead.
 //
-// The tests of this package run no scenario. They fail if a test or a page no longer has what a scenario quotes.
+// The tests of this package run no scenario. They fail if a named test is gone, or if no page has a quoted difference.
 // To print the list, run:
 //
 //	go test -v ./test/conformance

@@ -1,9 +1,6 @@
 package conformance
 
-import (
-	"slices"
-	"testing"
-)
+import "testing"
 
 const (
 	garagePools     directory = "test/integration/garagepools"
@@ -20,196 +17,196 @@ func TestNodeLocalPoolDesign(t *testing.T) {
 		{name: "Node-local pools", scenarios: []scenario{
 			{
 				name: "a site with only a pool has one member for each selected Node, no PVC, and a scale of zero",
-				tests: slices.Concat(
-					garagePools.shows("TestPoolOnlySite", "f.expectScale(0)"),
-					garagePools.shows("TestPoolBootstrapsAndIsDeleted", "LabelKubernetesNode"),
-				),
+				tests: []test{
+					garagePools.test("TestPoolOnlySite"),
+					garagePools.test("TestPoolBootstrapsAndIsDeleted"),
+				},
 			},
 			{
 				name:  "members get the pool's capacity and their Node's zone",
-				tests: garagePools.shows("TestPoolOnlySite", "member.Spec.Capacity"),
+				tests: []test{garagePools.test("TestPoolOnlySite")},
 			},
 			{
 				name:  "two pools, the default group and a user's own node share one layout",
-				tests: garagePools.shows("TestPoolsBesideNodesOnPVCs", "f.expectScale(1)"),
+				tests: []test{garagePools.test("TestPoolsBesideNodesOnPVCs")},
 			},
 			{
 				name:  "every kind of member rolls out one at a time, and keeps its node ID",
-				tests: garagePools.shows("TestPoolsBesideNodesOnPVCs", "hostCount-1"),
+				tests: []test{garagePools.test("TestPoolsBesideNodesOnPVCs")},
 			},
 			{
 				name: "the type Directory needs a marker on each disk",
-				tests: slices.Concat(
-					garagePools.shows("TestPoolOnlySite", `marker("metadata")`),
-					garageE2E.shows("TestNodeLocalPoolLifecycle", "Garage started without a marker"),
-				),
+				tests: []test{
+					garagePools.test("TestPoolOnlySite"),
+					garageE2E.test("TestNodeLocalPoolLifecycle"),
+				},
 			},
 			{
 				name:  "every member serves the objects",
-				tests: garageE2E.shows("TestNodeLocalPoolLifecycle", "ExpectReadThrough"),
+				tests: []test{garageE2E.test("TestNodeLocalPoolLifecycle")},
 			},
 			{
 				name: "a Node that leaves the selector is drained, keeps its files, and can return",
-				tests: slices.Concat(
-					garagePools.shows("TestPoolOnlySite", "f.selectHosts(poolName, intoPool, 3)"),
-					garageE2E.shows("TestNodeLocalPoolLifecycle", "must keep its node key"),
-				),
+				tests: []test{
+					garagePools.test("TestPoolOnlySite"),
+					garageE2E.test("TestNodeLocalPoolLifecycle"),
+				},
 			},
 			{
 				name:  "an invalid host path is rejected",
-				tests: crds.shows("TestGaragePoolValidation", "dot-dot"),
+				tests: []test{crds.test("TestGaragePoolValidation")},
 			},
 		}},
 		{name: "Auto mode", scenarios: []scenario{
 			{
 				name:  "each node has a GarageNode that the cluster controls, a StatefulSet and a role",
-				tests: garageCluster.shows("TestAutoModeNodes", "IsControlledBy"),
+				tests: []test{garageCluster.test("TestAutoModeNodes")},
 			},
 			{
 				name:  "GarageNodes and PVCs can be selected by managed-by",
-				tests: garageCluster.shows("TestAutoModeNodes", `"app.kubernetes.io/managed-by", "operator"`),
+				tests: []test{garageCluster.test("TestAutoModeNodes")},
 			},
 			{
 				name:    "the S3 endpoint in the status has no scheme",
-				tests:   garageCluster.shows("TestAutoModeNodes", "endpoints: {s3: 'http://"),
+				tests:   []test{garageCluster.test("TestAutoModeNodes")},
 				differs: "are URLs with a scheme",
 			},
 			{
 				name:  "a scale-up adds a node",
-				tests: garageCluster.shows("TestAutoModeNodes", "f.scale(cluster, 3)"),
+				tests: []test{garageCluster.test("TestAutoModeNodes")},
 			},
 			{
 				name:  "a scale-down removes a node",
-				tests: garageCluster.shows("TestScaleDownAndUpAgain", "garage-storage-3 is still there"),
+				tests: []test{garageCluster.test("TestScaleDownAndUpAgain")},
 			},
 			{
 				name:  "the StatefulSet of a suspended node is not recreated",
-				tests: garageCluster.shows("TestAutoModeNodes", "f.Consistently(f.Exists"),
+				tests: []test{garageCluster.test("TestAutoModeNodes")},
 			},
 			{
 				name:  "a change to Manual releases the GarageNodes",
-				tests: garageCluster.shows("TestUserManagedNodes", "OwnerReferences"),
+				tests: []test{garageCluster.test("TestUserManagedNodes")},
 			},
 			{
 				name:  "a change back to Auto is rejected",
-				tests: crds.shows("TestGarageEdit", "Manual to Auto"),
+				tests: []test{crds.test("TestGarageEdit")},
 			},
 			{
 				name:  "a cluster on EmptyDirs needs no size, and has no PVC",
-				tests: garageCluster.shows("TestEphemeralClusterRestartsEmpty", "l.pvcs()"),
+				tests: []test{garageCluster.test("TestEphemeralClusterRestartsEmpty")},
 			},
 			{
 				name:  "the zone follows a Node label, and falls back to spec.zone",
-				tests: garagePools.shows("TestZoneFollowsTheNodeLabel", `untilZone("fallback")`),
+				tests: []test{garagePools.test("TestZoneFollowsTheNodeLabel")},
 			},
 		}},
 		{name: "Manual mode", scenarios: []scenario{
 			{
 				name:  "the user's nodes join in their zones, and the cluster has no StatefulSet of its own",
-				tests: garageCluster.shows("TestManualModeNodes", "zone-b"),
+				tests: []test{garageCluster.test("TestManualModeNodes")},
 			},
 			{
 				name:  "a volume selector reaches the PVC",
-				tests: garageCluster.shows("TestManualModeNodes", "Spec.Selector.MatchLabels"),
+				tests: []test{garageCluster.test("TestManualModeNodes")},
 			},
 			{
 				name:    "an edit of that selector is rejected",
-				tests:   garageCluster.shows("TestManualModeNodes", `f.waitForAdvice(cluster, "metadata-a-0")`),
+				tests:   []test{garageCluster.test("TestManualModeNodes")},
 				differs: "the `Ready` message names the PVCs that keep their setting",
 			},
 			{
 				name:    "a cycle of a node with existingClaim is rejected by admission",
-				tests:   garageCluster.shows("TestManualModeNodes", "CycleBlocked"),
+				tests:   []test{garageCluster.test("TestManualModeNodes")},
 				differs: "is accepted, changes nothing, and reports `CycleBlocked`",
 			},
 			{
 				name:  "a node's public address and fsync setting are in an immutable ConfigMap of its own",
-				tests: garageCluster.shows("TestManualModeNodes", "rpc_public_addr"),
+				tests: []test{garageCluster.test("TestManualModeNodes")},
 			},
 			{
 				name:  "a node gets its own NodePort Service and image pull policy",
-				tests: garageCluster.shows("TestManualModeNodes", "31901"),
+				tests: []test{garageCluster.test("TestManualModeNodes")},
 			},
 			{
 				name:    "the deletion of a user's node that was not drained is rejected",
-				tests:   garageCluster.shows("TestManualClusterIsDeletedInAnyOrder", "deleteNodeAlone()"),
+				tests:   []test{garageCluster.test("TestManualClusterIsDeletedInAnyOrder")},
 				differs: "If you delete your own GarageNode before draining it, you get a warning",
 			},
 			{
 				name: "a node can be deleted after the drain that its annotation requests",
-				tests: slices.Concat(
-					garageCluster.shows("TestExternalNodeIsDrained", `l.deleteNode("elsewhere")`),
-					garageCluster.shows("TestDeletePolicy", `"drained"`),
-				),
+				tests: []test{
+					garageCluster.test("TestExternalNodeIsDrained"),
+					garageCluster.test("TestDeletePolicy"),
+				},
 			},
 		}},
 		{name: "Gateways", scenarios: []scenario{
 			{
 				name: "the gateways of a cluster have GarageNodes, and roles without capacity",
-				tests: slices.Concat(
-					garageCluster.shows("TestAutoModeNodes", "garage-gateway-0"),
-					garageCluster.shows("TestUnifiedGatewaysRollAndScale", "GatewayReadyReplicas"),
-				),
+				tests: []test{
+					garageCluster.test("TestAutoModeNodes"),
+					garageCluster.test("TestUnifiedGatewaysRollAndScale"),
+				},
 			},
 			{
 				name:  "edge gateways join a storage cluster, and lose their roles when they are deleted",
-				tests: garageCluster.shows("TestEdgeGatewaysRollAndScale", "l.expectRoles(2, 0)"),
+				tests: []test{garageCluster.test("TestEdgeGatewaysRollAndScale")},
 			},
 			{
 				name:    "edge gateways have a publicEndpoint",
-				tests:   crds.shows("TestGarageHandleValidation", "edge with a public endpoint"),
+				tests:   []test{crds.test("TestGarageHandleValidation")},
 				differs: "Edge gateways reject `publicEndpoint`",
 			},
 			{
 				name:  "an external gateway gets its role",
-				tests: garageCluster.shows("TestExternalGatewayGetsAndLosesItsRole", "adminapi.Gateway()"),
+				tests: []test{garageCluster.test("TestExternalGatewayGetsAndLosesItsRole")},
 			},
 		}},
 		{name: "Buckets and keys", scenarios: []scenario{
 			{
 				name:  "a key with allBuckets reaches every bucket, and its Secret is written once",
-				tests: garageResources.shows("TestClusterWideKeyIsNarrowed", "gomega.Equal(written)"),
+				tests: []test{garageResources.test("TestClusterWideKeyIsNarrowed")},
 			},
 			{
 				name:  "narrowing or removing allBuckets revokes the permissions",
-				tests: garageResources.shows("TestClusterWideKeyIsNarrowed", "beForbidden()"),
+				tests: []test{garageResources.test("TestClusterWideKeyIsNarrowed")},
 			},
 			{
 				name:    "the status of such a key has clusterWide",
-				tests:   garageResources.shows("TestClusterWideKeyIsNarrowed", "buckets: [{globalAlias: photos"),
+				tests:   []test{garageResources.test("TestClusterWideKeyIsNarrowed")},
 				differs: "A GarageKey has no `status.clusterWide`",
 			},
 			{
 				name:  "a key that was deleted in Garage is replaced, and its Secret works again",
-				tests: garageResources.shows("TestAliasesPermissionsAndDrift", "f.admin.DeleteKey("),
+				tests: []test{garageResources.test("TestAliasesPermissionsAndDrift")},
 			},
 			{
 				name:  "a grant admits the buckets and keys of another namespace",
-				tests: garageResources.shows("TestTenantIsolation", `alice.await(keyKind, "app", v1beta1.ReasonSynced)`),
+				tests: []test{garageResources.test("TestTenantIsolation")},
 			},
 			{
 				name:    "without a grant, admission rejects them",
-				tests:   garageResources.shows("TestTenantIsolation", `alice.await(bucketKind, "photos", denied)`),
+				tests:   []test{garageResources.test("TestTenantIsolation")},
 				differs: "A bucket or key that lacks a required GarageReferenceGrant can be applied",
 			},
 			{
 				name:  "a grant reports who uses it",
-				tests: garageResources.shows("TestGrantReportsItsUse", "inUseBy: []"),
+				tests: []test{garageResources.test("TestGrantReportsItsUse")},
 			},
 		}},
 		{name: "Management handle", scenarios: []scenario{
 			{
 				name:  "a handle runs nothing, and manages buckets and keys of an external cluster",
-				tests: garageResources.shows("TestHandleReportsItsConnection", "garage-storage-0"),
+				tests: []test{garageResources.test("TestHandleReportsItsConnection")},
 			},
 			{
 				name:    "a Secret has no endpoint that was inferred from the Admin API",
-				tests:   garageResources.shows("TestHandleInfersTheEndpointAndLeavesTheData", `"endpoint", f.server.S3`),
+				tests:   []test{garageResources.test("TestHandleInfersTheEndpointAndLeavesTheData")},
 				differs: "gets an S3 endpoint on the host of `adminApiEndpoint`",
 			},
 			{
 				name:  "deleting the handle leaves the cluster and its data",
-				tests: garageResources.shows("TestHandleInfersTheEndpointAndLeavesTheData", "f.deleteAndWait(clusterKind"),
+				tests: []test{garageResources.test("TestHandleInfersTheEndpointAndLeavesTheData")},
 			},
 		}},
 	})
@@ -221,69 +218,69 @@ func TestPodExtrasDesign(t *testing.T) {
 		{name: "Unit", scenarios: []scenario{
 			{
 				name:  "a wrapped container round-trips",
-				tests: podExtras.shows("TestWrappedContainerRoundTrips", "wrapped.Resolve()"),
+				tests: []test{podExtras.test("TestWrappedContainerRoundTrips")},
 			},
 			{
 				name: "each rule rejects invalid extras",
-				tests: slices.Concat(
-					podExtras.shows("TestInvalidExtrasAreRejected", "OperatorVolumeMount"),
-					charts.shows("TestGarageWebhookRejectsInvalidExtras", "not in extraVolumes"),
-				),
+				tests: []test{
+					podExtras.test("TestInvalidExtrasAreRejected"),
+					charts.test("TestGarageWebhookRejectsInvalidExtras"),
+				},
 			},
 			{
 				name:  "the operator's containers come first",
-				tests: podExtras.shows("TestExtrasFollowTheOperatorsEntries", "setup z a garage b"),
+				tests: []test{podExtras.test("TestExtrasFollowTheOperatorsEntries")},
 			},
 			{
 				name:  "the hash does not depend on the order of JSON keys",
-				tests: garageRender.shows("TestPodSpecHashCoversResolvedExtras", "an equivalent container changes the hash"),
+				tests: []test{garageRender.test("TestPodSpecHashCoversResolvedExtras")},
 			},
 			{
 				name:  "a node's list replaces the tier's, and an empty one opts out",
-				tests: podExtras.shows("TestOverrideReplacesEachListThatIsSet", `"extraContainers":[]`),
+				tests: []test{podExtras.test("TestOverrideReplacesEachListThatIsSet")},
 			},
 			{
 				name:    "a factor migration adds an init container before the user's, and removes it again",
-				tests:   garageE2E.shows("TestFactorMigrationUnderLoad", "the init containers of %s changed"),
+				tests:   []test{garageE2E.test("TestFactorMigrationUnderLoad")},
 				differs: "Separate task Pods purge the layout while the nodes are stopped",
 			},
 		}},
 		{name: "Conversion", scenarios: []scenario{
 			{
 				name:  "every shape of a cluster round-trips through v1beta1",
-				tests: charts.shows("TestGarageConversionIsLossless", "conversion.ToV1beta2(view)"),
+				tests: []test{charts.test("TestGarageConversionIsLossless")},
 			},
 		}},
 		{name: "CRD and controller", scenarios: []scenario{
 			{
 				name:  "the CRD rejects reserved and repeated names",
-				tests: garageCluster.shows("TestInvalidExtrasLeaveWorkloadsUnchanged", "cannot be in both"),
+				tests: []test{garageCluster.test("TestInvalidExtrasLeaveWorkloadsUnchanged")},
 			},
 			{
 				name:  "invalid extras change no StatefulSet, and PodExtrasValid says why",
-				tests: garageCluster.shows("TestInvalidExtrasLeaveWorkloadsUnchanged", "ConditionPodExtrasValid"),
+				tests: []test{garageCluster.test("TestInvalidExtrasLeaveWorkloadsUnchanged")},
 			},
 		}},
 		{name: "End to end", scenarios: []scenario{
 			{
 				name:  "a sidecar reads what an init container wrote",
-				tests: garageE2E.shows("TestPodExtras", `expectSidecarsPrint(f, "first")`),
+				tests: []test{garageE2E.test("TestPodExtras")},
 			},
 			{
 				name:  "an edit rolls out one Pod at a time",
-				tests: garageE2E.shows("TestPodExtras", "seen.MostDown != 1"),
+				tests: []test{garageE2E.test("TestPodExtras")},
 			},
 			{
 				name:  "a bad image stops the rollout at one node, and a revert recovers",
-				tests: garageE2E.shows("TestPodExtras", "the rollout stopped at"),
+				tests: []test{garageE2E.test("TestPodExtras")},
 			},
 			{
 				name:  "a GarageNode overrides the cluster's extras",
-				tests: garageE2E.shows("TestPodExtras", "a Pod without the sidecar"),
+				tests: []test{garageE2E.test("TestPodExtras")},
 			},
 			{
 				name:  "a node-local pool has extras",
-				tests: garageE2E.shows("TestPodExtrasInNodeLocalPool", `expectSidecarsPrint(f.Test, "pool")`),
+				tests: []test{garageE2E.test("TestPodExtrasInNodeLocalPool")},
 			},
 		}},
 	})

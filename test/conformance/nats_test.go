@@ -1,9 +1,6 @@
 package conformance
 
-import (
-	"slices"
-	"testing"
-)
+import "testing"
 
 const (
 	natsCluster  directory = "test/integration/natscluster"
@@ -25,263 +22,262 @@ func TestNATSDesign(t *testing.T) {
 		{name: "1 Quickstart", scenarios: []scenario{
 			{
 				name: "three servers come to rest, with limits that derive from memory and PVC",
-				tests: slices.Concat(
-					natsCluster.shows("TestStory1Quickstart", "maxMemoryStore: 3Gi, maxFileStore: 19Gi"),
-					natsCluster.shows("TestCreate", "nats://demo.%s.svc:4222"),
-				),
+				tests: []test{
+					natsCluster.test("TestStory1Quickstart"),
+					natsCluster.test("TestCreate"),
+				},
 			},
 			{
 				name: "more memory restarts one server at a time, the meta leader last, and keeps the cluster Ready",
-				tests: slices.Concat(
-					natsCluster.shows("TestStory1Quickstart", "Ready=True/QuorumAvailable"),
-					natsCluster.shows("TestMemoryChange", "l.journalOrder("),
-				),
+				tests: []test{
+					natsCluster.test("TestStory1Quickstart"),
+					natsCluster.test("TestMemoryChange"),
+				},
 			},
 			{
 				name:  "a stream reports its owner, leader and replicas",
-				tests: natsCluster.shows("TestStory1Quickstart", "origin: Created"),
+				tests: []test{natsCluster.test("TestStory1Quickstart")},
 			},
 			{
 				name:  "a deletion waits for streams, and keeps the PVCs",
-				tests: natsCluster.shows("TestStory1Quickstart", "Deleting=True/JetStreamDataRemains"),
+				tests: []test{natsCluster.test("TestStory1Quickstart")},
 			},
 			{
 				name:  "a pending Pod is named while the cluster is created",
-				tests: natsCluster.shows("TestStory1Quickstart", "MarkUnschedulable"),
+				tests: []test{natsCluster.test("TestStory1Quickstart")},
 			},
 			{
 				name: "an image can have a digest, and the exporter and route TLS can be turned off",
-				tests: slices.Concat(
-					natsRender.shows("TestImages", "own digest"),
-					natsRender.shows("TestRenderGolden", "spec.Exporter.Enabled = new(false)"),
-					natsRender.shows("TestTLSIsRenderedWithoutCertificate", "routes use TLS although it is disabled"),
-				),
+				tests: []test{
+					natsRender.test("TestImages"),
+					natsRender.test("TestRenderGolden"),
+					natsRender.test("TestTLSIsRenderedWithoutCertificate"),
+				},
 			},
 			{
 				name:    "a Pod template that cannot be merged is refused",
-				tests:   natsCluster.shows("TestInvalidSpecsAreReported", `{"containers": "none"}`),
+				tests:   []test{natsCluster.test("TestInvalidSpecsAreReported")},
 				differs: "`InvalidSpec` for the design's `UnsupportedSpec`",
 			},
 		}},
 		{name: "2 Auth plane", scenarios: []scenario{
 			{
 				name:  "one apply creates the keys, accounts, users and servers, and signing needs no server",
-				tests: natsCluster.shows("TestStoriesOfOnePlatform", "identity: demo-operator-identity"),
+				tests: []test{natsCluster.test("TestStoriesOfOnePlatform")},
 			},
 			{
 				name:  "a user with its own key gets a JWT and no Secret",
-				tests: natsCluster.shows("TestStoriesOfOnePlatform", "orders-batch-creds"),
+				tests: []test{natsCluster.test("TestStoriesOfOnePlatform")},
 			},
 			{
 				name:  "a user with only the JetStream API manages a stream",
-				tests: natsCluster.shows("TestStoriesOfOnePlatform", "connectionRef: {name: orders-jetstream}"),
+				tests: []test{natsCluster.test("TestStoriesOfOnePlatform")},
 			},
 			{
 				name:  "a raised limit reaches every server without a restart",
-				tests: natsCluster.shows("TestStoriesOfOnePlatform", "Distributed=True/AllServersCurrent"),
+				tests: []test{natsCluster.test("TestStoriesOfOnePlatform")},
 			},
 			{
 				name:  "an account without JetStream limits has no JetStream",
-				tests: natsCluster.shows("TestStoriesOfOnePlatform", "ErrJetStreamNotEnabledForAccount"),
+				tests: []test{natsCluster.test("TestStoriesOfOnePlatform")},
 			},
 			{
 				name:    "the running cluster of the first story gains an auth plane",
-				tests:   crds.shows("TestNATSUpdate", "auth on with jetstream"),
+				tests:   []test{crds.test("TestNATSUpdate")},
 				differs: "`jetstream` and `auth` cannot be added or removed",
 			},
 		}},
 		{name: "3 Unmanaged", scenarios: []scenario{
 			{
 				name:  "Adopt writes the server's configuration into the spec, and never creates a stream",
-				tests: jetStream.shows("TestAdoptionOnExternalCluster", "Adopted=False/NotFound"),
+				tests: []test{jetStream.test("TestAdoptionOnExternalCluster")},
 			},
 			{
 				name:  "AdoptOrCreate applies the spec, and fills in the rest",
-				tests: jetStream.shows("TestAdoptionOnExternalCluster", `"f:maxMsgs"`),
+				tests: []test{jetStream.test("TestAdoptionOnExternalCluster")},
 			},
 			{
 				name:  "Never is terminal on an existing stream, and Retry checks again",
-				tests: jetStream.shows("TestAdoptionOnExternalCluster", "Terminal=True/ExistsUnowned"),
+				tests: []test{jetStream.test("TestAdoptionOnExternalCluster")},
 			},
 			{
 				name: "buckets, and consumers by name and by reference",
-				tests: slices.Concat(
-					natsCluster.shows("TestStoriesOfOnePlatform", `"NatsObjectStore", "receipts"`),
-					jetStream.shows("TestConsumerWaitsForItsStream", "Ready=False/StreamNotReady"),
-				),
+				tests: []test{
+					natsCluster.test("TestStoriesOfOnePlatform"),
+					jetStream.test("TestConsumerWaitsForItsStream"),
+				},
 			},
 			{
 				name:  "an object of a living resource is not taken, and one that was retained can be adopted",
-				tests: jetStream.shows("TestOnlyTheOwnerDeletes", "Terminal=True/OwnedByOther"),
+				tests: []test{jetStream.test("TestOnlyTheOwnerDeletes")},
 			},
 			{
 				name:  "without its connection, a deleted resource leaves the stream",
-				tests: jetStream.shows("TestAdoptionOnExternalCluster", "Ready=False/ConnectionNotFound"),
+				tests: []test{jetStream.test("TestAdoptionOnExternalCluster")},
 			},
 		}},
 		{name: "4 Team self-service", scenarios: []scenario{
 			{
 				name:  "a grant lets a team create users and streams in its own namespace",
-				tests: natsCluster.shows("TestStoriesOfOnePlatform", "payments-users"),
+				tests: []test{natsCluster.test("TestStoriesOfOnePlatform")},
 			},
 			{
 				name:  "a user without a grant reports NoGrant",
-				tests: natsCluster.shows("TestStoriesOfOnePlatform", "ReferencesResolved=False/NoGrant"),
+				tests: []test{natsCluster.test("TestStoriesOfOnePlatform")},
 			},
 			{
 				name:  "deleting the grant revokes the users, and restoring it gives them new keys",
-				tests: natsAuth.shows("TestWithdrawingAGrantRevokesAccess", `team.AwaitGone("Secret", "app-creds")`),
+				tests: []test{natsAuth.test("TestWithdrawingAGrantRevokesAccess")},
 			},
 		}},
 		{name: "5 Account wiring", scenarios: []scenario{
 			{
 				name:  "an account imports a stream and a private service by name",
-				tests: natsCluster.shows("TestStoriesOfOnePlatform", "activation: Signed"),
+				tests: []test{natsCluster.test("TestStoriesOfOnePlatform")},
 			},
 			{
 				name:  "an import is left out if the exporter does not list the importer",
-				tests: natsAuth.shows("TestExportsAndImports", "ReasonImportsUnresolved"),
+				tests: []test{natsAuth.test("TestExportsAndImports")},
 			},
 			{
 				name:  "an import is left out if it comes from another NATS operator",
-				tests: authAccounts.shows("TestResolveImports", "another NatsOperator"),
+				tests: []test{authAccounts.test("TestResolveImports")},
 			},
 			{
 				name:  "an import is left out without a grant",
-				tests: natsAuth.shows("TestWithdrawingAGrantRevokesAccess", `"caller", v1beta1.ConditionReferencesResolved`),
+				tests: []test{natsAuth.test("TestWithdrawingAGrantRevokesAccess")},
 			},
 		}},
 		{name: "6 Supercluster", scenarios: []scenario{
 			{
 				name:  "two members with copied trust and credentials connect and settle",
-				tests: natsCluster.shows("TestStoriesOfASupercluster", "inbound: 3, outbound: 3"),
+				tests: []test{natsCluster.test("TestStoriesOfASupercluster")},
 			},
 			{
 				name:  "a gateway needs TLS, and a certificate with ca.crt",
-				tests: natsCluster.shows("TestGatewayRefusals", "ReasonGatewayCertificateNotReady"),
+				tests: []test{natsCluster.test("TestGatewayRefusals")},
 			},
 			{
 				name:  "a certificate from cert-manager waits for a host name",
-				tests: natsCluster.shows("TestStory6CertificateWithoutAHost", "GatewayCertificateNotReady"),
+				tests: []test{natsCluster.test("TestStory6CertificateWithoutAHost")},
 			},
 			{
 				name:  "a change of the gateway restarts every server",
-				tests: natsCluster.shows("TestSupercluster", "v1beta1.DiscoveryGossip"),
+				tests: []test{natsCluster.test("TestSupercluster")},
 			},
 		}},
 		{name: "7 Balancing", scenarios: []scenario{
 			{
 				name:  "an account balancer reports its pools and moves leaders, with only the JetStream API",
-				tests: natsCluster.shows("TestStoriesOfOnePlatform", "lastMove: {kind: Leader}"),
+				tests: []test{natsCluster.test("TestStoriesOfOnePlatform")},
 			},
 			{
 				name:  "a system balancer reports which leaders it can move",
-				tests: natsCluster.shows("TestStoriesOfOnePlatform", "leader: Partial"),
+				tests: []test{natsCluster.test("TestStoriesOfOnePlatform")},
 			},
 			{
 				name:  "a system balancer moves replicas, and pools can overlap",
-				tests: jetStream.shows("TestBalancersLoseNoMessages", "Overlapping=True/StreamsInSeveralPools"),
+				tests: []test{jetStream.test("TestBalancersLoseNoMessages")},
 			},
 			{
 				name:  "the older of two system balancers wins",
-				tests: jetStream.shows("TestLeadersEvenOutWithFewMoves", "DuplicateBalancer"),
+				tests: []test{jetStream.test("TestLeadersEvenOutWithFewMoves")},
 			},
 			{
 				name:  "a stream that is pinned to another cluster is not moved",
-				tests: placement.shows("TestPlacementMovesNeedAnEligibleServer", `g.Owner.Cluster = "west"`),
+				tests: []test{placement.test("TestPlacementMovesNeedAnEligibleServer")},
 			},
 			{
 				name:  "a standalone server is NotClustered",
-				tests: jetStream.shows("TestMoversReportUnusableConnections", "NotClustered"),
+				tests: []test{jetStream.test("TestMoversReportUnusableConnections")},
 			},
 			{
 				name:    "an invalid selector and a failed pass are reported",
-				tests:   jetStream.shows("TestBalancersWaitForTheirTurn", "selector of pool bad"),
+				tests:   []test{jetStream.test("TestBalancersWaitForTheirTurn")},
 				differs: "`ReconcileFailed` for `PassFailed`",
 			},
 			{
-				name: "in a supercluster, a system balancer moves replicas without any server tag",
-				tests: jetStream.shows("TestSystemBalancerMovesNoReplicaWithoutATagOfItsCluster",
-					"no tag sets this cluster apart"),
+				name:    "in a supercluster, a system balancer moves replicas without any server tag",
+				tests:   []test{jetStream.test("TestSystemBalancerMovesNoReplicaWithoutATagOfItsCluster")},
 				differs: "It moves no replica in a supercluster without such a tag",
 			},
 		}},
 		{name: "8 Stream transfer", scenarios: []scenario{
 			{
 				name:  "an edit of the placement moves a stream, with only the JetStream API",
-				tests: natsCluster.shows("TestStoriesOfASupercluster", "transfer: null"),
+				tests: []test{natsCluster.test("TestStoriesOfASupercluster")},
 			},
 			{
 				name:  "the status shows the transfer, which loses no message",
-				tests: jetStream.shows("TestTransferAndEvacuationLoseNoMessages", "Synced=False/Moving"),
+				tests: []test{jetStream.test("TestTransferAndEvacuationLoseNoMessages")},
 			},
 		}},
 		{name: "9 Acceptance", scenarios: []scenario{
 			{
 				name:  "three sites with eleven servers chain accounts, adopt streams and balance them",
-				tests: natsCluster.shows("TestThreeSitePlatform", "home.adoptAndBalance()"),
+				tests: []test{natsCluster.test("TestThreeSitePlatform")},
 			},
 		}},
 		{name: "10 Leaf nodes", scenarios: []scenario{
 			{
 				name:  "a leaf without auth connects as a user that is confined to leaf connections and one subject",
-				tests: natsCluster.shows("TestStoriesOfOnePlatform", "connectionTypes: [LEAFNODE]"),
+				tests: []test{natsCluster.test("TestStoriesOfOnePlatform")},
 			},
 			{
 				name:  "a leaf that trusts the hub's NATS operator binds the system account and another",
-				tests: natsCluster.shows("TestLeafNodes", "LocalSystemAccount: new(true)"),
+				tests: []test{natsCluster.test("TestLeafNodes")},
 			},
 			{
 				name:  "withdrawing a grant drops only that remote, without a restart",
-				tests: natsCluster.shows("TestLeafNodes", "l.delete(grant)"),
+				tests: []test{natsCluster.test("TestLeafNodes")},
 			},
 			{
 				name:    "a repeated connection, a foreign JWT and a local account without auth are refused",
-				tests:   natsLinks.shows("TestResolveBlocksUnusableReferences", "repeats an earlier remote"),
+				tests:   []test{natsLinks.test("TestResolveBlocksUnusableReferences")},
 				differs: "`InvalidReference` for `TrustInvalid`",
 			},
 			{
 				name:  "a preload needs a PVC or the Cache resolver",
-				tests: natsRender.shows("TestResolverOfALeafNode", "preload without a PVC"),
+				tests: []test{natsRender.test("TestResolverOfALeafNode")},
 			},
 		}},
 		{name: "11 Evacuation", scenarios: []scenario{
 			{
 				name:  "pinned streams and stale placements are listed, and the evacuation ends when nothing is left",
-				tests: natsCluster.shows("TestStoriesOfASupercluster", "Ready=False/PinnedObjects"),
+				tests: []test{natsCluster.test("TestStoriesOfASupercluster")},
 			},
 			{
 				name:  "the deletion of the source waits until it is empty",
-				tests: natsCluster.shows("TestThreeSitePlatform", "ReasonJetStreamDataRemains"),
+				tests: []test{natsCluster.test("TestThreeSitePlatform")},
 			},
 			{
 				name:  "tags of the source and refused moves are reported",
-				tests: jetStream.shows("TestTransferAndEvacuationLoseNoMessages", "Ready=False/MoveRefused"),
+				tests: []test{jetStream.test("TestTransferAndEvacuationLoseNoMessages")},
 			},
 			{
 				name:  "nothing counts as moved while a server is silent, and a deletion cancels the moves",
-				tests: jetStream.shows("TestDeletingAnEvacuationCancelsItsMoves", "Ready=False/ServersDown"),
+				tests: []test{jetStream.test("TestDeletingAnEvacuationCancelsItsMoves")},
 			},
 		}},
 		{name: "12 Metrics", scenarios: []scenario{
 			{
 				name:  "an authorized scraper reads the metrics over verified TLS",
-				tests: manager.shows("TestMetricsRequireAuthorization", "token(t, e, scraper)"),
+				tests: []test{manager.test("TestMetricsRequireAuthorization")},
 			},
 			{
 				name: "NetworkPolicies admit only the scraper, and can restrict egress",
-				tests: slices.Concat(
-					natsGuest.shows("TestCgroupV2AndEnforcedNetworkPolicies", `"controller metrics", "exporter"`),
-					charts.shows("TestMonitoringValues", "PolicyTypeEgress"),
-				),
+				tests: []test{
+					natsGuest.test("TestCgroupV2AndEnforcedNetworkPolicies"),
+					charts.test("TestMonitoringValues"),
+				},
 			},
 			{
 				name:  "a cluster in a blocked namespace is Ready, but cannot be observed",
-				tests: natsCluster.shows("TestStory12BlockedNamespace", "Settled=Unknown/ObservationFailed"),
+				tests: []test{natsCluster.test("TestStory12BlockedNamespace")},
 			},
 			{
 				name:    "a connection to a blocked namespace fails",
-				tests:   natsCluster.shows("TestStory12BlockedNamespace", "Ready=False/ConnectionFailed"),
+				tests:   []test{natsCluster.test("TestStory12BlockedNamespace")},
 				differs: "`ConnectionFailed` for `ConnectFailed`",
 			},
 		}},

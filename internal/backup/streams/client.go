@@ -11,7 +11,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/nats-io/jsm.go/api"
 	"github.com/nats-io/nats.go"
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
@@ -86,12 +86,8 @@ func (c *Client) Close() { c.conn.Close() }
 
 // readsArchives reports whether the server has the archive format of nats-server 2.15.
 func (c *Client) readsArchives() bool {
-	var major, minor int
-	_, err := fmt.Sscanf(c.conn.ConnectedServerVersion(), "%d.%d", &major, &minor)
-	if err != nil { // an unknown version counts as current
-		return true
-	}
-	return major > 2 || minor >= 15
+	running, err := version.ParseGeneric(c.conn.ConnectedServerVersion())
+	return err != nil || running.AtLeast(version.MajorMinor(2, 15)) // an unknown version counts as current
 }
 
 // An apiError is an error response of the JetStream API.

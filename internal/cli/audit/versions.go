@@ -6,8 +6,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/imageref"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
@@ -49,7 +49,7 @@ func (c cluster) checkVersions(find func(running string) []string) string {
 func versionOf(member status.Member) (running string, known bool) {
 	running = member.Version
 	if !isVersion(running) && member.Pod != nil {
-		running = risks.ImageTag(server(member.Pod).Image)
+		running = imageref.Parse(server(member.Pod).Image).Tag
 	}
 	return running, isVersion(running)
 }

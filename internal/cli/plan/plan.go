@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/bucket"
+	"github.com/holdfast-dev/holdfast/internal/kit/imageref"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
@@ -300,9 +301,9 @@ func cautionOf(object client.Object) string {
 	case *natscluster.NatsCluster:
 		return risks.NATS.Untested(object.Spec.Version)
 	case *v1beta2.GarageCluster:
-		return risks.Garage.Untested(risks.ImageTag(object.Spec.Image))
+		return risks.Garage.Untested(imageref.Parse(object.Spec.Image).Tag)
 	case *garagev1beta1.GarageNode:
-		return risks.Garage.Untested(risks.ImageTag(object.Spec.Image))
+		return risks.Garage.Untested(imageref.Parse(object.Spec.Image).Tag)
 	case *natsv1beta1.NatsConnection:
 		if slices.ContainsFunc(lists.Map(object.Spec.Servers, kube.HostOf), connect.LacksNamespace) {
 			return connect.NoNamespace + ". " + connect.AddNamespace + "."

@@ -2,8 +2,6 @@ package risks
 
 import (
 	"fmt"
-	"path"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/util/version"
 )
@@ -81,11 +79,4 @@ func (s Server) SecurityDefects(text string) (sentences []string) {
 		}
 	}
 	return sentences
-}
-
-// ImageTag returns the tag of an image reference, or "" if it has none.
-func ImageTag(image string) string {
-	name, _, _ := strings.Cut(path.Base(image), "@")
-	_, tag, _ := strings.Cut(name, ":")
-	return tag
 }

@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/imageref"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -48,9 +49,7 @@ func CheckWriters(member string, volume Volume, others []corev1.Pod) wait.Wait {
 // keep a member down that has run before, because a backup agent or a shell on its volume must not cause an outage.
 func Running(all []corev1.Pod, programs ...string) []corev1.Pod {
 	isServer := func(c corev1.Container) bool {
-		tagged, _, _ := strings.Cut(path.Base(c.Image), "@")
-		image, _, _ := strings.Cut(tagged, ":")
-		names := []string{c.Name, image}
+		names := []string{c.Name, path.Base(imageref.Parse(c.Image).Repository)}
 		if len(c.Command) > 0 {
 			names = append(names, path.Base(c.Command[0]))
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/imageref"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -357,8 +358,7 @@ func SupportOf(versions []string) Support {
 func Versions(operator *appsv1.Deployment, daemons []appsv1.Deployment) (versions []string) {
 	for _, container := range operator.Spec.Template.Spec.Containers {
 		if container.Name == operator.Name {
-			image, _, _ := strings.Cut(container.Image, "@")
-			versions = append(versions, image[strings.LastIndex(image, ":")+1:])
+			versions = append(versions, imageref.Parse(container.Image).Tag)
 		}
 	}
 

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/imageref"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
@@ -127,12 +128,8 @@ func (s *Source) checkExtraObjects(ctx context.Context, plan *takeover.Plan) err
 
 func checkRelease(plan *takeover.Plan, deployment *appsv1.Deployment) {
 	manager := deployment.Spec.Template.Spec.Containers[0]
-	lastElement := manager.Image[strings.LastIndex(manager.Image, "/")+1:]
-	tag, _, _ := strings.Cut(lastElement, "@")
+	tag := cmp.Or(imageref.Parse(manager.Image).Tag, deployment.Labels["app.kubernetes.io/version"]) // with only a digest
 	version, known := adminapi.ParseVersion(tag).Get()
-	if !strings.Contains(tag, ":") { // only a digest
-		version, known = adminapi.ParseVersion(deployment.Labels["app.kubernetes.io/version"]).Get()
-	}
 
 	isSupported := known && version.Major == 0 && version.Minor >= oldestMinor && version.Minor <= newestMinor
 	if !isSupported {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,7 +17,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/imageref"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
@@ -142,15 +143,13 @@ func (c *conversion) convertPod() {
 	c.rejectOtherPodFields()
 }
 
-var exactVersion = regexp.MustCompile(`:v?\d+\.\d+\.\d+[^/]*$|@`)
-
 // pinImage adds the running digest to an image whose tag can move.
 func pinImage(image string, pod *corev1.Pod) string {
-	_, digest, found := strings.Cut(deref(pods.Container(pod, render.ContainerGarage)).ImageID, "@")
-	if !found || exactVersion.MatchString(image) {
-		return image
+	ref := imageref.Parse(image)
+	if _, isExact := adminapi.ParseVersion(ref.Tag).Get(); !isExact && ref.Digest == "" {
+		ref.Digest = imageref.Parse(deref(pods.Container(pod, render.ContainerGarage)).ImageID).Digest
 	}
-	return image + "@" + digest
+	return ref.String()
 }
 
 // followLabels makes the scheduling rules that select the Garage Pods select them under their new labels.

@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/imageref"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
@@ -15,7 +16,6 @@ import (
 var upgradePath = []string{"2.10.27", "2.11.17", "2.12.15", "2.14.10", "2.15.4"}
 
 var (
-	imageParts = regexp.MustCompile(`^(.*?)(?::([^:/@]+))?(?:@(.+))?$`)
 	// officialImage matches the names of the image that is known to run as root.
 	officialImage = regexp.MustCompile(`^((docker\.io/)?|(.+/)?library/)nats[:@]`)
 	exactTag      = regexp.MustCompile(`^(\d+\.\d+\.\d+)(-[a-z][-a-z0-9.]*)?$`)
@@ -23,11 +23,10 @@ var (
 
 // convertImage keeps the image that runs, so that the takeover is no upgrade and pulls nothing new.
 func (c *conversion) convertImage() {
-	parts := imageParts.FindStringSubmatch(c.server.Image) // every string matches
-	repository := parts[1]
-	tag := parts[2]
-	if repository != "nats" {
-		c.spec.Image.Repository = repository
+	image := imageref.Parse(c.server.Image)
+	tag := image.Tag
+	if image.Repository != "nats" {
+		c.spec.Image.Repository = image.Repository
 	}
 
 	tagged, variant, _ := strings.Cut(tag, "-")
@@ -48,12 +47,12 @@ func (c *conversion) convertImage() {
 	}
 
 	c.spec.Version = running.String()
-	c.spec.Image.Digest = parts[3]
+	c.spec.Image.Digest = image.Digest
 	isPrerelease := strings.HasPrefix(tag, "2.15.0-") // the API reads it as one, and refuses it
 	if tagged == running.String() && !isPrerelease {
 		c.spec.Version = tag
 	} else if c.Pod != nil && c.spec.Image.Digest == "" {
-		_, c.spec.Image.Digest, _ = strings.Cut(deref(pods.Container(c.Pod, containerNATS)).ImageID, "@")
+		c.spec.Image.Digest = imageref.Parse(deref(pods.Container(c.Pod, containerNATS)).ImageID).Digest
 	}
 
 	if c.spec.Image.Digest != "" {

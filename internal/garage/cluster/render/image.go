@@ -2,14 +2,13 @@ package render
 
 import (
 	"cmp"
-	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/imageref"
 )
 
 // garageMajor is the only major version of Garage with the Admin API that the operator uses.
@@ -35,13 +34,17 @@ func DeclaredImage(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) (im
 
 // WithTagOf returns the repository of image with the tag and digest of other.
 func WithTagOf(image, other string) string {
-	return strings.TrimSuffix(image, tagOf(image)) + tagOf(other)
+	ref := imageref.Parse(other)
+	ref.Repository = imageref.Parse(image).Repository
+	return ref.String()
 }
 
 // SameTag reports whether a Pod's image has the requested tag and digest. Admission may have changed its registry, and
 // added a digest.
 func SameTag(admitted, requested string) bool {
-	return tagOf(admitted) == tagOf(requested) || strings.HasPrefix(tagOf(admitted), tagOf(requested)+"@")
+	has := imageref.Parse(admitted)
+	wants := imageref.Parse(requested)
+	return has.Tag == wants.Tag && (wants.Digest == "" || has.Digest == wants.Digest)
 }
 
 // NewerImage returns b if a is empty or the tags show that b is a later version, and a otherwise.
@@ -57,22 +60,14 @@ func NewerImage(a, b string) string {
 	return a
 }
 
-// tagOf returns an image's tag and digest, including the leading ":" or "@". It ignores a registry port.
-func tagOf(image string) string {
-	name := image[strings.LastIndex(image, "/")+1:]
-	if at := strings.IndexAny(name, ":@"); at >= 0 {
-		return name[at:]
-	}
-	return ""
-}
-
-var versionTag = regexp.MustCompile(`^:v?[0-9]+\.[0-9]+\.[0-9]+`)
-
-// versionOf parses an image tag. known is false if the tag is not a version.
+// versionOf parses an image tag. known is false if the tag does not start with a version.
 func versionOf(image string) (version adminapi.Version, known bool) {
-	tag := strings.TrimLeft(versionTag.FindString(tagOf(image)), ":v")
-	_, err := fmt.Sscanf(tag, "%d.%d.%d", &version.Major, &version.Minor, &version.Patch)
-	return version, err == nil
+	tag := strings.TrimPrefix(imageref.Parse(image).Tag, "v")
+	version, known = adminapi.ParseVersion(tag).Get()
+	if !known || !strings.HasPrefix(tag, version.String()) {
+		return adminapi.Version{}, false
+	}
+	return version, true
 }
 
 // IsOlder reports whether the image's tag names an earlier minor version than ran.

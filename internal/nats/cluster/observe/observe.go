@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/imageref"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -345,9 +346,7 @@ func RequestedImageTag(set *appsv1.StatefulSet) string {
 }
 
 func imageTagOf(pod corev1.PodSpec) string {
-	image, _, _ := strings.Cut(podspec.Container(pod.Containers, Container).Image, "@")
-	_, tag, _ := strings.Cut(image[strings.LastIndex(image, "/")+1:], ":")
-	return tag
+	return imageref.Parse(podspec.Container(pod.Containers, Container).Image).Tag
 }
 
 // Minor returns the major and minor version, such as "2.16". It returns an unparsable version unchanged.

@@ -28,6 +28,8 @@ type Verdict struct {
 	Silent []string
 	// Cause is a message suffix with the first non-empty Server.Cause and that server's name.
 	Cause string
+	// CauseOf is that server.
+	CauseOf string
 	// Down names the servers that answer and on which JetStream is not up, in the order of the targets.
 	Down []string
 	// WriteFailed names the servers that report a write error, in the order of the targets.
@@ -163,6 +165,7 @@ func (v *Verdict) recordServers(servers []Server) {
 		v.Silent = append(v.Silent, server.Name)
 		if server.Cause != "" && v.Cause == "" {
 			v.Cause = "; " + server.Name + ": " + server.Cause
+			v.CauseOf = server.Name
 		}
 	}
 }
@@ -206,7 +209,7 @@ func (v *Verdict) Except(exempt func(server string) bool) Verdict {
 	other := func(server string) bool { return !exempt(server) }
 	rest := *v
 	rest.Silent = lists.Filter(v.Silent, other)
-	if !slices.ContainsFunc(rest.Silent, func(name string) bool { return strings.HasPrefix(v.Cause, "; "+name+": ") }) {
+	if !slices.Contains(rest.Silent, v.CauseOf) {
 		rest.Cause = ""
 	}
 	rest.Down = lists.Filter(v.Down, other)

@@ -170,7 +170,7 @@ func TestJudge(t *testing.T) {
 			},
 			want: Verdict{
 				Reason: v1beta1.ReasonServersSilent, Message: "b, c, d do not answer; c: too much",
-				Silent: []string{"b", "c", "d"}, Cause: "; c: too much", MetaLeader: "a",
+				Silent: []string{"b", "c", "d"}, Cause: "; c: too much", CauseOf: "c", MetaLeader: "a",
 			},
 		},
 		"a silent server outranks a leaderless group": {

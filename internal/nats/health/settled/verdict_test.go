@@ -102,7 +102,7 @@ func TestDescribeExceptLeavesOutTheExemptServer(t *testing.T) {
 
 	for want, verdict := range map[string]Verdict{
 		"":                           {Silent: []string{"a"}, Groups: lags("a")},
-		"b does not answer":          {Silent: []string{"a", "b"}, Cause: "; a: refused"},
+		"b does not answer":          {Silent: []string{"a", "b"}, Cause: "; a: refused", CauseOf: "a"},
 		"1 Raft group has no leader": {Silent: []string{"a"}, Groups: leaderless},
 
 		"b did not answer the health check":                  {Silent: []string{"a"}, Unchecked: []string{"b"}},
