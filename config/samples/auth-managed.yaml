@@ -1,5 +1,4 @@
 # A NATS cluster with accounts and users. See docs/how-to/nats-accounts.md. Install the chart with auth.enabled=true.
-# For another namespace than "default", change the address in both NatsConnections.
 apiVersion: auth.nats.mikluko.io/v1beta1
 kind: NatsOperator
 metadata:
@@ -43,7 +42,7 @@ kind: NatsConnection
 metadata:
   name: auth-controller
 spec:
-  servers: ["nats://demo.default.svc:4222"]
+  servers: ["nats://demo:4222"]
   credentials:
     secretKeyRef: {name: auth-controller-creds}
 ---
@@ -102,7 +101,7 @@ kind: NatsConnection
 metadata:
   name: orders
 spec:
-  servers: ["nats://demo.default.svc:4222"]
+  servers: ["nats://demo:4222"]
   credentials:
     secretKeyRef: {name: orders-admin-creds}
 ---

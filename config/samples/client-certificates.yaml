@@ -22,7 +22,7 @@ kind: NatsConnection
 metadata:
   name: secure
 spec:
-  servers: ["tls://secure.default.svc:4222"]
+  servers: ["tls://secure:4222"]
   tls:
     ca:
       secretKeyRef: {name: secure-server}

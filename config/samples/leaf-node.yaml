@@ -13,7 +13,7 @@ kind: NatsConnection
 metadata:
   name: hub
 spec:
-  servers: ["nats://demo-leafnodes.default.svc:7422"]
+  servers: ["nats://demo-leafnodes:7422"]
   credentials:
     secretKeyRef: {name: edge-creds}
 ---

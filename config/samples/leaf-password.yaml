@@ -21,7 +21,7 @@ kind: NatsConnection
 metadata:
   name: central
 spec:
-  servers: ["nats://central-leafnodes.default.svc:7422"]
+  servers: ["nats://central-leafnodes:7422"]
   password:
     username: branch
     secretKeyRef: {name: branch-login}

@@ -4,8 +4,8 @@ kind: NatsConnection
 metadata:
   name: demo
 spec:
-  # Replace "default" if the NatsCluster is in another namespace.
-  servers: ["nats://demo.default.svc:4222"]
+  # For a NatsCluster in another namespace, use nats://demo.NAMESPACE.svc:4222.
+  servers: ["nats://demo:4222"]
 ---
 apiVersion: jetstream.nats.mikluko.io/v1beta1
 kind: NatsStream

@@ -43,7 +43,7 @@ kind: NatsConnection
 metadata:
   name: shop-orders
 spec:
-  servers: ["nats://shop.default.svc:4222"]
+  servers: ["nats://shop:4222"]
   password:
     username: orders
     secretKeyRef: {name: shop-logins, key: orders}

@@ -14,6 +14,6 @@ kind: NatsConnection
 metadata:
   name: west-system
 spec:
-  servers: ["nats://west.default.svc:4222"]
+  servers: ["nats://west:4222"]
   nkey:
     secretKeyRef: {name: west-balancer-user}

@@ -43,7 +43,7 @@ trap 'cleanup; rm -r "$work"' EXIT
 
 kubectl apply -f "$samples/quickstart.yaml"
 kubectl wait natscluster/demo --for=condition=Settled --timeout=5m
-sed "s/demo.default.svc/demo.$namespace.svc/" "$samples/quickstart-stream.yaml" | kubectl apply -f -
+kubectl apply -f "$samples/quickstart-stream.yaml"
 kubectl wait natsstream/orders --for=condition=Ready --timeout=2m
 
 # Publish in the NATS protocol, which needs no client. The reply to PING shows that the server has read everything.

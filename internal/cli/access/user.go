@@ -15,6 +15,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/accounts"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
@@ -80,7 +81,7 @@ func reverse(
 	// An account has separate streams in each NATS cluster and domain.
 	byServers := map[string][]*natsv1beta1.NatsConnection{}
 	for _, connection := range connections {
-		servers := strings.Join(connection.Spec.Servers, " ") + " " + connection.Spec.JetStreamDomain
+		servers := strings.Join(connect.Servers(connection), " ") + " " + connection.Spec.JetStreamDomain
 		if cluster := c.ClusterOf(ctx, connection); cluster != nil {
 			servers = client.ObjectKeyFromObject(cluster).String()
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	authclaims "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/preflight"
@@ -74,7 +75,7 @@ func (p Planner) routeOf(ctx context.Context, key client.ObjectKey) route {
 	_, _ = p.commit.get(ctx, key, connection) // without it, the account is not known
 	if user := p.userOf(ctx, connection); user != nil {
 		found.id.owner = refs.AccountTarget(user, user.Spec.AccountRef)
-		found.id.servers = strings.Join(connection.Spec.Servers, ",")
+		found.id.servers = strings.Join(connect.Servers(connection), ",")
 		found.id.domain = connection.Spec.JetStreamDomain
 		found.limits = p.plannedLimits(ctx, found.id.owner)
 	}

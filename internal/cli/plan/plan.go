@@ -20,7 +20,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/addresses"
 	"github.com/holdfast-dev/holdfast/internal/cli/input"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
@@ -294,8 +293,7 @@ func (p Planner) previewAddresses(ctx context.Context, object *Object, accepted 
 	return withDistinctTargets(steps)
 }
 
-// cautionOf returns what no preview reveals: an untested version, or an address that works only for the plugin's own
-// connections. It returns "" if there is nothing to say.
+// cautionOf returns what no preview reveals: an untested version. It returns "" if there is nothing to say.
 func cautionOf(object client.Object) string {
 	switch object := object.(type) {
 	case *natscluster.NatsCluster:
@@ -304,10 +302,6 @@ func cautionOf(object client.Object) string {
 		return risks.Garage.Untested(imageref.Parse(object.Spec.Image).Tag)
 	case *garagev1beta1.GarageNode:
 		return risks.Garage.Untested(imageref.Parse(object.Spec.Image).Tag)
-	case *natsv1beta1.NatsConnection:
-		if slices.ContainsFunc(lists.Map(object.Spec.Servers, kube.HostOf), connect.LacksNamespace) {
-			return connect.NoNamespace + ". " + connect.AddNamespace + "."
-		}
 	}
 	return ""
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
@@ -176,7 +177,7 @@ func (r reader) clusterName(ctx context.Context, connection *natsv1beta1.NatsCon
 		return client.ObjectKeyFromObject(cluster).String()
 	}
 
-	host := kube.HostOf(cmp.Or(connection.Spec.Servers...))
+	host := kube.HostOf(cmp.Or(connect.Servers(connection)...))
 	if domain := connection.Spec.JetStreamDomain; domain != "" {
 		return host + " (" + domain + ")"
 	}

@@ -18,7 +18,7 @@ import (
 // it. It needs the NatsCluster "demo" and the JetStream controller.
 func (e *Env) DeclareLedgerStream(ctx context.Context, namespace string) error {
 	err := e.Apply(ctx, namespace, os.DirFS(e.Box.Root), "config/samples/quickstart-stream.yaml",
-		".default.", "."+namespace+".", "ORDERS", "ledger-0", "orders.>", "ledger.ledger.0")
+		"ORDERS", "ledger-0", "orders.>", "ledger.ledger.0")
 	if err == nil {
 		_, err = e.UntilStreamSynced(ctx, namespace, "orders")
 	}

@@ -31,14 +31,13 @@ func TestOperatorKeyRotationLosesNoMessages(t *testing.T) {
 		kubectl(append([]string{"wait", "--timeout=5m", "--for=condition=" + condition}, objects...)...)
 	}
 	f.Must(f.Use(ctx, f.System.With("jetstream").With("auth")))
-	host := []string{"demo.default.svc", "demo." + f.Namespace + ".svc"}
-	f.Must(f.Apply(ctx, f.Namespace, os.DirFS(f.Box.Root), "config/samples/auth-managed.yaml", host...))
+	f.Must(f.Apply(ctx, f.Namespace, os.DirFS(f.Box.Root), "config/samples/auth-managed.yaml"))
 
 	cluster := f.UpToDate(3 * time.Minute)
 	await("Distributed", "natsaccount/orders")
 	await("Ready", "natsstream/orders")
 
-	f.ApplyManifest("auth-users.yaml", host...)
+	f.ApplyManifest("auth-users.yaml")
 	await("Ready", "natsusers,natsconnections", "--all")
 
 	load := f.StartLoad(cluster)

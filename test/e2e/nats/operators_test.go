@@ -31,7 +31,7 @@ func TestFrozenClusterDelaysNoOtherNatsOperator(t *testing.T) {
 	staging.Must(staging.Use(ctx, staging.System.With("auth")))
 	production := staging.Beside(staging.System)
 	for _, f := range []*framework.Test{staging, production} {
-		f.ApplyManifest("auth-operator.yaml", "demo.default.svc", "demo."+f.Namespace+".svc")
+		f.ApplyManifest("auth-operator.yaml")
 	}
 
 	frozenClient := connectShop(staging)

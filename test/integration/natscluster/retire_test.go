@@ -91,7 +91,7 @@ func TestRetireAMemberOfTheSample(t *testing.T) {
 	l.expectPlugin(removeEast+" --rescue --yes --accept-loss west", "^exit 2: .*is online")
 	l.expectPlugin("remove-peers west --yes "+monitorapi.PeerID("west-1"), "^exit 0: .*no server with such a name")
 
-	l.addSample("supercluster-evacuation.yaml", "west.default.svc:4222", west)
+	l.addSample("supercluster-evacuation.yaml", "west:4222", west)
 	l.Await(evacuationKind, "east", "Ready", "PinnedObjects")
 
 	l.Patch(l.cluster("east"), `{"spec":{"replicas":2}}`)

@@ -25,7 +25,7 @@ func startQuickstart(t *testing.T) (*fixture, object) {
 	f := newFixture(t, 1)
 	f.serve(3, nil)
 	f.run(f.user, f.intercept)
-	orders := f.sample("quickstart-stream.yaml", "nats://demo.default.svc:4222", f.servers[0].Client)[1]
+	orders := f.sample("quickstart-stream.yaml", "nats://demo:4222", f.servers[0].Client)[1]
 	f.await(orders, "Ready=True/Synced", synced)
 	return f, orders
 }

@@ -42,9 +42,6 @@ func TestPlanTakesACommitAsAWhole(t *testing.T) {
 	// An unreviewed manifest must not make the plugin send a stored Secret to a server that the manifest names.
 	f.CreateSecret("login", map[string]string{"token": "abc"})
 	f.expect("plan -f "+f.file(throughNew), cli.ExitUnknown, "does not send Secret login")
-
-	f.expect("plan -f "+f.file(manifest("NatsConnection", "short", `servers: ["nats://demo:4222"]`)), 0,
-		"Caution", "has no namespace")
 }
 
 func TestPlanCautionsAgainstUntestedVersions(t *testing.T) {

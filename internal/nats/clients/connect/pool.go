@@ -317,21 +317,9 @@ func dialError(err error, wasConnected bool) error {
 	case wasConnected:
 		return resource.Waiting(natsv1beta1.ReasonDisconnected, "The connection was lost. Cannot reconnect: %v.", err).
 			With(advice)
-	case isUnresolved && lookup.IsNotFound && LacksNamespace(lookup.Name):
-		return resource.Stalled(natsv1beta1.ReasonConnectionFailed, "Cannot connect: %s.", NoNamespace).
-			With(wait.EditSpec(AddNamespace))
 	}
 	return resource.Waiting(natsv1beta1.ReasonConnectionFailed, "Cannot connect: %v.", err).With(advice)
 }
-
-// The cause and the remedy for a host that LacksNamespace.
-const (
-	NoNamespace  = "a host name in spec.servers has no namespace, so the controller looks for it in its own namespace"
-	AddNamespace = "Use the form nats://SERVICE.NAMESPACE.svc:4222"
-)
-
-// LacksNamespace reports whether a host name depends on the namespace of the Pod that resolves it.
-func LacksNamespace(host string) bool { return host != "localhost" && !strings.ContainsAny(host, ".:") }
 
 // adviceFor returns what to check after an attempt has failed with the error.
 func adviceFor(err error) string {
@@ -340,7 +328,8 @@ func adviceFor(err error) string {
 	isUnreachable := errors.Is(err, nats.ErrNoServers) || os.IsTimeout(err)
 	switch {
 	case isUnresolved:
-		return "Check the host names in spec.servers, and that their Services exist"
+		return "Check the host names in spec.servers, and that their Services exist. " +
+			"A Service in another namespace needs the form SERVICE.NAMESPACE.svc"
 	case isUntrusted:
 		return "Check spec.tls.ca, and that the server's certificate is valid for the host in spec.servers"
 	case isRefusedLogin(err):

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -42,7 +43,8 @@ func TestErrorsDoNotQuoteURLs(t *testing.T) {
 	} {
 		pool := &Pool{Preset: "test", Dialer: func(string) nats.CustomDialer { return noSuchHost{} }}
 		_, err := pool.Get(t.Context(), &natsv1beta1.NatsConnection{
-			Spec: natsv1beta1.NatsConnectionSpec{Servers: strings.Split(servers, "|")},
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop"},
+			Spec:       natsv1beta1.NatsConnectionSpec{Servers: strings.Split(servers, "|")},
 		})
 		failure, ok := errors.AsType[*resource.Problem](err)
 
@@ -93,7 +95,6 @@ func TestAdviceNamesOneCause(t *testing.T) {
 		return &net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}}
 	}
 	for err, want := range map[error]string{
-		unresolved("demo"):                             "has no namespace",
 		unresolved("demo.shop.svc"):                    "that their Services exist",
 		nats.ErrNoServers:                              "NetworkPolicy",
 		nats.ErrAuthorization:                          "Check the credentials",

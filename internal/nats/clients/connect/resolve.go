@@ -43,7 +43,7 @@ func Resolve(
 	token := spec.Token.SecretKeyRef
 	seed := spec.NKey.SecretKeyRef
 	s := login.Settings{
-		Servers:        spec.Servers,
+		Servers:        Servers(connection),
 		TLS:            spec.TLS != natsv1beta1.ConnectionTLS{},
 		HandshakeFirst: ptr.Deref(spec.TLS.HandshakeFirst, false),
 		ServerName:     spec.TLS.ServerName,

@@ -39,7 +39,7 @@ func Site(
 	}
 
 	var err error
-	for _, url := range connection.Spec.Servers {
+	for _, url := range Servers(connection) {
 		site.RunsServers, err = runsAlone(ctx, live, url, connection.Spec.JetStreamDomain)
 		if !site.RunsServers {
 			break
@@ -53,7 +53,7 @@ func ClusterOf(connection *natsv1beta1.NatsConnection) (key client.ObjectKey, is
 	if len(connection.Spec.Servers) == 0 {
 		return key, false
 	}
-	return clusterAt(connection.Spec.Servers[0])
+	return clusterAt(Servers(connection)[0])
 }
 
 func clusterAt(url string) (key client.ObjectKey, isLocal bool) {
@@ -78,7 +78,7 @@ func NamesOnlyMissingClusters(ctx context.Context, cache, live client.Reader, na
 		return false
 	}
 
-	return lists.All(connection.Spec.Servers, func(url string) bool {
+	return lists.All(Servers(connection), func(url string) bool {
 		key, isLocal := clusterAt(url)
 		if !isLocal || !strings.Contains(url, ".svc") { // nats.example could be a public host
 			return false

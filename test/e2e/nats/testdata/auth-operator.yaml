@@ -42,7 +42,7 @@ kind: NatsConnection
 metadata:
   name: auth-controller
 spec:
-  servers: ["nats://demo.default.svc:4222"]
+  servers: ["nats://demo:4222"]
   credentials:
     secretKeyRef: {name: auth-controller-creds}
 ---

@@ -20,6 +20,6 @@ kind: NatsConnection
 metadata:
   name: jetstream-controller
 spec:
-  servers: ["nats://demo.default.svc:4222"]
+  servers: ["nats://demo:4222"]
   credentials:
     secretKeyRef: {name: jetstream-controller-creds}
