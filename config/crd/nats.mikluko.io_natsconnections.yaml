@@ -155,9 +155,9 @@ spec:
                   rule: (has(self.username)?1:0)+(has(self.usernameKey)?1:0) <= 1
               servers:
                 description: |-
-                  servers lists client URLs of one NATS cluster, such as nats://demo.default.svc:4222. The controllers resolve the
-                  host from their own namespace, and do not use the addresses that servers advertise. A URL cannot contain a user
-                  name, password or token.
+                  servers lists client URLs of one NATS cluster, such as nats://demo:4222. A host name without a dot means the
+                  Service in this namespace. The controllers do not use the addresses that servers advertise. A URL cannot contain a
+                  user name, password or token.
                 items:
                   maxLength: 1024
                   minLength: 1

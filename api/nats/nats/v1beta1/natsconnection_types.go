@@ -58,9 +58,9 @@ type NatsConnectionList struct {
 // NatsConnectionSpec contains the client settings. Every field is mutable.
 // +kubebuilder:validation:AtMostOneOf=credentials;password;token;nkey
 type NatsConnectionSpec struct {
-	// servers lists client URLs of one NATS cluster, such as nats://demo.default.svc:4222. The controllers resolve the
-	// host from their own namespace, and do not use the addresses that servers advertise. A URL cannot contain a user
-	// name, password or token.
+	// servers lists client URLs of one NATS cluster, such as nats://demo:4222. A host name without a dot means the
+	// Service in this namespace. The controllers do not use the addresses that servers advertise. A URL cannot contain a
+	// user name, password or token.
 	// +required
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
