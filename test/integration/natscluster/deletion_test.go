@@ -88,6 +88,37 @@ func TestDeletionGuard(t *testing.T) {
 	l.Eventually(l.isGone).Should(gomega.BeTrue())
 }
 
+func TestOnlyMQTTStreamsWithMessagesBlockADeletion(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	l := &disks{lab: start(t)}
+	cluster := withJetStream("demo", 1)
+	cluster.Spec.MQTT = &v1beta1.Listener{}
+	l.Add(cluster)
+	l.untilSteady("demo")
+	l.connectDevice("device", "demo-0")
+
+	// The device may have left before it acknowledged its own messages.
+	js, end := connect(t, l.clientURL("demo-0"))
+	defer end()
+	purge := func(names ...string) {
+		for _, name := range names {
+			stream, err := js.Stream(t.Context(), name)
+			l.Must(err)
+			l.Must(stream.Purge(t.Context()))
+		}
+	}
+	purge("$MQTT_msgs", "$MQTT_out", "$MQTT_qos2in")
+
+	l.Must(l.Client.Delete(t.Context(), l.cluster("demo")))
+	l.Eventually(func() string { return condition(l.cluster("demo"), v1beta1.ConditionDeleting).Message }).
+		Should(gomega.HavePrefix("2 streams are on NATS cluster demo: $G/$MQTT_rmsgs, $G/$MQTT_sess."))
+
+	purge("$MQTT_rmsgs")
+	l.Must(js.DeleteStream(t.Context(), "$MQTT_sess"))
+	l.Eventually(l.isGone).Should(gomega.BeTrue())
+}
+
 func TestForceDeleteWithAnotherValueIsReportedAndIgnored(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -455,7 +456,7 @@ func (s Server) hasRecovered(start time.Time) bool {
 
 // Streams returns all streams as account/stream, sorted. The result is unknown unless every server responded and has
 // recovered its data, because any server may have the only replica of a stream. It is never empty if a server may store
-// a stream that it does not report.
+// a stream that it does not report. It omits a stream that the servers created for MQTT if every replica is empty.
 func (o Observation) Streams() fact.Fact[[]string] {
 	found := map[string]bool{}
 	unlisted := ""
@@ -471,7 +472,7 @@ func (o Observation) Streams() fact.Fact[[]string] {
 		}
 		unlisted = cmp.Or(unlisted, answer.Health.DescribeUnlisted(server.Name))
 		for _, report := range answer.Reports {
-			if report.Group.Stream != "" {
+			if report.Group.Stream != "" && !report.isUnusedMQTT() {
 				found[report.AccountName+"/"+report.Group.Stream] = true
 			}
 		}
@@ -481,4 +482,11 @@ func (o Observation) Streams() fact.Fact[[]string] {
 		return fact.Unknown[[]string](unlisted)
 	}
 	return fact.Known(slices.Sorted(maps.Keys(found)))
+}
+
+// isUnusedMQTT reports whether the replica belongs to one of the servers' MQTT streams and has no message. The servers
+// create those streams at the first MQTT login, and never delete them. Their consumers do not count, because a session
+// is also a message in $MQTT_sess.
+func (r Report) isUnusedMQTT() bool {
+	return strings.HasPrefix(r.Group.Stream, "$MQTT_") && (r.Empty || r.Group.Consumer != "")
 }

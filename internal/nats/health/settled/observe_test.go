@@ -336,6 +336,16 @@ func TestStreams(t *testing.T) {
 		"JetStream is down": {
 			servers: []Server{up("a"), {Name: "b", Answer: fact.Known(Answer{})}}, unknown: "JetStream is not up on b",
 		},
+		"MQTT streams, one with a message on one replica": {
+			servers: []Server{
+				up("a", Report{Group: Group{Stream: "$MQTT_sess"}, AccountName: "a", Empty: true},
+					Report{Group: Group{Stream: "own"}, AccountName: "a", Empty: true}),
+				up("b", Report{Group: Group{Stream: "$MQTT_sess"}, AccountName: "a"},
+					Report{Group: Group{Stream: "$MQTT_msgs"}, AccountName: "a", Empty: true},
+					Report{Group: Group{Stream: "$MQTT_msgs", Consumer: "c"}, AccountName: "a"}),
+			},
+			want: []string{"a/$MQTT_sess", "a/own"},
+		},
 		"one server is recovering": {servers: []Server{up("a"), alone("b")}, unknown: "JetStream is not up on b"},
 		"standalone":               {servers: []Server{alone("a", stream("a", "s"))}, want: []string{"a/s"}},
 		"alone in its meta group":  {servers: []Server{up("a")}, want: nil},

@@ -37,7 +37,8 @@ type Input struct {
 	Servers fact.Fact[observe.Servers]
 	// EverUp marks the servers that status records as having run.
 	EverUp map[string]bool
-	// Streams lists all streams as account/stream, sorted. It is unknown if any server does not respond.
+	// Streams lists the streams as account/stream, sorted, without the empty ones that the servers keep for MQTT. It is
+	// unknown if any server does not respond.
 	Streams fact.Fact[[]string]
 	// Settled supplies the members of the meta group. It comes from the same observation as Streams.
 	Settled settled.Verdict
