@@ -269,6 +269,11 @@ func (s *syncer) deleteIfHeld(ctx context.Context) error {
 		if err := s.release(ctx); err != nil {
 			return err
 		}
+		if s.isNamespaceDeleted(ctx) { // waiting for the grant would block the namespace's deletion
+			s.Events.Warning(bucket, nil, "CleanupSkipped", "Finalize",
+				"Retained bucket "+s.observed.ID+", because its namespace is being deleted and has no grant for the cluster")
+			return nil
+		}
 	}
 
 	limitsErr := s.enforceLimits(ctx)
