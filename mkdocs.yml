@@ -124,6 +124,7 @@ nav:
           - how-to/monitoring.md
           - how-to/restart.md
           - how-to/delete.md
+          - how-to/teams.md
       - Fix a problem:
           - runbooks.md
           - how-to/power-cuts.md

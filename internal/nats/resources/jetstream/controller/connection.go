@@ -32,7 +32,7 @@ const (
 func (c *Controller) setupConnections(mgr ctrlmanager.Manager, options controller.Options) error {
 	changed := &trigger{}
 	env := c.env
-	pool := &connect.Pool{Preset: Owner, Secrets: env.Live, OnChange: changed.enqueue}
+	pool := &connect.Pool{Preset: Owner, Secrets: env.Live, OnChange: changed.enqueue, Dialer: c.Dialer}
 	scanner := &streamscan.Scanner{Live: env.Live}
 	c.access = access.Connector{Client: env.Client, Live: env.Live, Pool: pool, Transport: c.Transport, Scanner: scanner}
 	env.ResyncPeriod = min(secretPollInterval, env.ResyncPeriod)

@@ -74,6 +74,8 @@ type Controller struct {
 	LeaseNamespace string
 	// Transport is jsapi.Over, or a wrapper around it.
 	Transport func(*nats.Conn) jsapi.Transport
+	// Dialer, if set, resolves and dials the servers of the NatsConnections in a namespace.
+	Dialer func(namespace string) nats.CustomDialer
 
 	env      resource.Env
 	access   access.Connector
