@@ -183,7 +183,8 @@ func (n *natsReader) addAccount(ctx context.Context, stored *storedAccount, acco
 		}
 	}
 
-	if isShown {
+	isGone := account.Removed && len(stored.streams) == 0 // a server reports a removed account until it restarts
+	if isShown && !isGone {
 		n.report.Accounts = append(n.report.Accounts, account)
 	}
 }
