@@ -162,7 +162,8 @@ func (s *snapshot) inventory(ctx context.Context, kind schema.GroupVersionKind, 
 	return all.(*inventory), err
 }
 
-// List implements client.Reader. With client.UnsafeDisableDeepCopy, callers share the items and must not change them.
+// List implements client.Reader. With client.UnsafeDisableDeepCopy, each caller gets its own slice of shallow copies,
+// as from a controller's cache. It may sort or filter the slice, but must not change what the items point to.
 func (s *snapshot) List(ctx context.Context, into client.ObjectList, options ...client.ListOption) error {
 	listKind, err := s.GroupVersionKindFor(into)
 	if err != nil {
@@ -191,7 +192,11 @@ func (s *snapshot) List(ctx context.Context, into client.ObjectList, options ...
 		list = list.DeepCopyObject()
 	}
 	reflect.ValueOf(into).Elem().Set(reflect.ValueOf(list).Elem())
-	return nil
+	items, err := meta.ExtractList(list)
+	if err != nil {
+		return err
+	}
+	return meta.SetList(into, items)
 }
 
 func (s *snapshot) listFromInventory(

@@ -102,6 +102,19 @@ func TestSnapshotKeepsScopesSelectorsAndCopiesApart(t *testing.T) {
 	g.Expect(list(client.MatchingLabels{"n": "4"})).To(gomega.ConsistOf(gomega.HaveField("Name", "s4")))
 }
 
+func TestSnapshotLetsACallerRearrangeAListOfSharedItems(t *testing.T) {
+	g := gomega.NewWithT(t)
+	s := (&countingAPI{}).snapshot()
+	var first, second v1beta1.NatsStreamList
+	g.Expect(s.List(t.Context(), &first, client.UnsafeDisableDeepCopy)).To(gomega.Succeed())
+	clear(first.Items)
+
+	g.Expect(s.List(t.Context(), &second, client.UnsafeDisableDeepCopy)).To(gomega.Succeed())
+
+	g.Expect(second.Items).To(gomega.HaveLen(21))
+	g.Expect(second.Items).NotTo(gomega.ContainElement(gomega.HaveField("Name", "")))
+}
+
 func TestSnapshotGetsWhatItMayNotList(t *testing.T) {
 	g := gomega.NewWithT(t)
 	api := &countingAPI{listErr: apierrors.NewForbidden(schema.GroupResource{}, "", errors.New("no"))}
