@@ -68,8 +68,8 @@ func (c Checker) Preview(ctx context.Context, object client.Object) (preview.Ste
 func (c Checker) withoutUnusedRoles(ctx context.Context, account refs.ID, step preview.Step) (steps preview.Steps) {
 	var users v1beta1.NatsUserList
 	if err := c.Planned.List(ctx, &users, client.UnsafeDisableDeepCopy); err != nil {
-		return preview.Only(preview.Unknown, "The users of a removed role lose their credentials, if it has any: "+
-			err.Error())
+		steps.Note(preview.Unknown, "The users of a removed role lose their credentials, if it has any: "+err.Error())
+		_ = c.Planned.List(ctx, &users, client.InNamespace(account.Namespace)) // a team can still list its own
 	}
 
 	steps.Discard(step.Reason, lists.Filter(step.Loss, func(role loss.Item) bool {

@@ -1,16 +1,22 @@
 package preflight
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"github.com/nats-io/nkeys"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/discard"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
@@ -53,6 +59,35 @@ func TestRemovingASigningKeyIsALossUnlessItHasRetired(t *testing.T) {
 
 		if err != nil || steps.Has(preview.Discard) != c.wantLoss || steps.Has(preview.Caution) == c.wantLoss {
 			t.Errorf("%s: got %+v, %v, want a loss to be %t", name, steps, err, c.wantLoss)
+		}
+	}
+}
+
+func TestRemovingARoleIsALossForATeamThatCanListOnlyItsOwnUsers(t *testing.T) {
+	scheme := runtime.NewScheme()
+	must.Succeed(t, v1beta1.AddToScheme(scheme))
+	user := &v1beta1.NatsUser{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "app"}}
+	user.Spec.AccountRef.Kind = v1beta1.KindNatsAccount
+	user.Spec.AccountRef.Name = "shop"
+	user.Spec.Role = "reader"
+	user.Status.PublicKey = throwaway(nkeys.PrefixByteUser).Public
+	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(user).WithInterceptorFuncs(interceptor.Funcs{
+		List: func(ctx context.Context, c client.WithWatch, into client.ObjectList, options ...client.ListOption) error {
+			if (&client.ListOptions{}).ApplyOptions(options).Namespace == "" {
+				return errors.New("forbidden")
+			}
+			return c.List(ctx, into, options...)
+		},
+	}).Build()
+	account := refs.AccountTarget(user, user.Spec.AccountRef)
+
+	for role, wantLoss := range map[v1beta1.RoleName]bool{"reader": true, "spare": false} {
+		removal := preview.Step{Action: preview.Discard, Loss: discard.Roles([]v1beta1.RoleName{role})}
+
+		steps := Checker{Planned: api}.withoutUnusedRoles(t.Context(), account, removal)
+
+		if steps.Has(preview.Discard) != wantLoss || !steps.Has(preview.Unknown) {
+			t.Errorf("%s: got %+v, want Unknown, and a loss to be %t", role, steps, wantLoss)
 		}
 	}
 }

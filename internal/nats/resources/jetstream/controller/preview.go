@@ -82,7 +82,12 @@ func Preview(
 	case s.mayCreate() && jsapi.IsStreamNotFound(err) && s.isStreamInCommit: // behind another NatsConnection
 		return preview.Steps{{Action: preview.Create, Reason: s.Title()}, s.markerCaution()}
 	}
-	return append(s.describeFailure(ctx, err), steps...)
+
+	failure := s.describeFailure(ctx, err)
+	if failure.Has(preview.Blocked) && kitresource.WaitOf(err).Gate != gateIdle { // that gate only waits for a pause
+		return failure
+	}
+	return append(failure, steps...)
 }
 
 // mayCreate reports whether the resource has never had an object, and would create one.
@@ -178,7 +183,7 @@ func bytesOf(quantity *resource.Quantity) int64 {
 	return value.Value()
 }
 
-// preview can return steps with an error: a loss follows as soon as a gate that only waits for a pause has opened.
+// preview returns the steps of the change. With an error, it returns what the change discards if it succeeds anyway.
 func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) {
 	_, invalid := s.Declared()
 	connectErr := s.connectToForecast(ctx)
@@ -191,25 +196,24 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 		return nil, err
 	}
 
+	var lost preview.Steps
 	next, err := s.nextStep(ctx, state)
+	lost.Discard(next.Cause, next.Loss)
 	if err != nil {
-		return nil, err
+		return lost, err
 	}
 
 	delay, err := s.awaitReplicas(ctx, state, next, s.Clock.Now())
 	if err != nil {
-		return nil, err
+		return lost, err
 	}
 
 	described, err := s.describeStep(ctx, state.Current, next)
 	if err != nil {
-		return nil, err
+		return lost, err
 	}
 	if err := s.rehearse(ctx, state.Current, next); err != nil {
-		if kitresource.WaitOf(err).Gate == gateIdle {
-			steps.Discard(next.Cause, next.Loss)
-		}
-		return steps, err
+		return lost, err
 	}
 
 	steps.Note(preview.Wait, delay.Wait.Cause)
@@ -219,9 +223,7 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 	if state.Current == nil || !state.Current.Config.IsMarked() {
 		steps = append(steps, s.markerCaution())
 	}
-
-	steps.Discard(next.Cause, next.Loss)
-	return steps, nil
+	return append(steps, lost...), nil
 }
 
 // rehearse performs a step against the forecast. An update that moves or scales a stream can take several requests.
