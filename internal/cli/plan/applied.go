@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -14,18 +13,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 )
-
-// stored is an overlay whose new Secrets have a UID, by which the controllers tell that a Secret exists.
-type stored struct{ overlay }
-
-// Get implements client.Reader.
-func (s stored) Get(ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
-	err := s.overlay.Get(ctx, key, into, options...)
-	if secret, isSecret := into.(*corev1.Secret); isSecret && err == nil && secret.UID == "" {
-		secret.UID = "planned"
-	}
-	return err
-}
 
 // applied reads the resources as they are after the commit, so that they count together. It shows no edit of a
 // NatsConnection by name, and nothing may connect to a GarageCluster that it returns: plan runs before any review.

@@ -32,6 +32,8 @@ type commit struct {
 	// objects has the accepted objects of Holdfast's kinds as the API server would store them, and the Secrets,
 	// ConfigMaps and NetworkPolicies.
 	objects map[objectID]client.Object
+	// unreadable has the Secrets whose values the manifests do not show, each with the data keys that they do show.
+	unreadable map[client.ObjectKey][]string
 	// taken has the names of the objects that are planned so far.
 	taken claims
 }
@@ -42,7 +44,9 @@ type objectID struct {
 }
 
 func newCommit(live client.Client) commit {
-	return commit{live: live, objects: map[objectID]client.Object{}, taken: claims{}}
+	return commit{
+		live: live, objects: map[objectID]client.Object{}, unreadable: map[client.ObjectKey][]string{}, taken: claims{},
+	}
 }
 
 func (c commit) add(object client.Object) {
@@ -51,15 +55,17 @@ func (c commit) add(object client.Object) {
 
 // addIfReferable adds a manifest that is a Secret, a ConfigMap or a NetworkPolicy. namespace is the default.
 func (c commit) addIfReferable(manifest *unstructured.Unstructured, namespace string) {
-	typed, err := toTyped(manifest)
-	if err != nil {
-		return
-	}
-	if _, isEncrypted := manifest.Object["sops"]; isEncrypted {
-		return // its values are not those that will be applied
+	namespace = cmp.Or(manifest.GetNamespace(), namespace)
+	if name, dataKeys := unreadableSecretOf(manifest); name != "" {
+		c.unreadable[client.ObjectKey{Namespace: namespace, Name: name}] = dataKeys
 	}
 
-	typed.SetNamespace(cmp.Or(typed.GetNamespace(), namespace))
+	typed, err := toTyped(manifest)
+	if err != nil || isEncrypted(manifest) {
+		return
+	}
+
+	typed.SetNamespace(namespace)
 	switch typed := typed.(type) {
 	case *corev1.ConfigMap, *networkingv1.NetworkPolicy:
 		c.add(typed)
