@@ -66,10 +66,11 @@ type lab struct {
 	logs *sync.Map
 }
 
-func newLab(b *testing.B, built *programs, usual map[string]cost) *lab {
+func newLab(b *testing.B, e *env.Env, built *programs, usual map[string]cost) *lab {
 	b.Helper()
 	l := &lab{
-		Fixture: env.NewFixture(b, timeout), meter: &meter{}, b: b, programs: built, usual: usual,
+		Fixture: env.Fixture{Test: env.NewTest(b, timeout), Env: e, Client: e.Client, Namespace: e.Namespace(b)},
+		meter:   &meter{}, b: b, programs: built, usual: usual,
 		finalized: &sync.Map{}, logs: &sync.Map{},
 	}
 	l.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)

@@ -22,6 +22,8 @@ type scenario struct {
 	name  string
 	usual int
 	run   func(l *lab, size int)
+	// isAlone gives the scenario its own API server, because it reads the resources of all namespaces.
+	isAlone bool
 }
 
 var scenarios = []scenario{
@@ -38,7 +40,7 @@ var scenarios = []scenario{
 	{name: "NatsAccount", usual: 30, run: natsAccounts},
 	{name: "NatsUser", usual: 30, run: natsUsers},
 	{name: "Tenants", usual: 10, run: accountsWithUsers},
-	{name: "Installation", usual: 30, run: installation},
+	{name: "Installation", usual: 30, run: installation, isAlone: true},
 	{name: "Recovery", usual: 50, run: backUpAndRestore},
 	{name: "Copy", usual: 2000, run: copyBucket},
 }
@@ -52,8 +54,13 @@ func BenchmarkSpeed(b *testing.B) {
 		b.Run(s.name, func(b *testing.B) {
 			size := max(s.usual*percent/100, 1)
 			usual := map[string]cost{}
-			b.Run("usual", func(b *testing.B) { s.run(newLab(b, built, usual), size) })
-			b.Run("large", func(b *testing.B) { s.run(newLab(b, built, usual), growth*size) })
+			start := env.Start
+			if s.isAlone {
+				start = env.StartAnother
+			}
+
+			b.Run("usual", func(b *testing.B) { s.run(newLab(b, start(b), built, usual), size) })
+			b.Run("large", func(b *testing.B) { s.run(newLab(b, start(b), built, usual), growth*size) })
 		})
 	}
 }
