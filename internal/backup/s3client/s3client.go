@@ -9,10 +9,12 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/xml"
+	"errors"
 	"io"
 	"maps"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -50,7 +52,7 @@ func New(ctx context.Context, config task.S3, options ...func(*s3.Options)) *s3.
 		BaseEndpoint: &config.Endpoint, Region: config.Region, UsePathStyle: !config.VirtualHosted,
 		Credentials:  credentialsOf(ctx, config),
 		Retryer:      aws.NopRetryer{},
-		HTTPClient:   newHTTPClient(ctx, config),
+		HTTPClient:   redactor{newHTTPClient(ctx, config)},
 		HTTPSignerV4: newSigner(),
 		// Many services refuse the checksums that the SDK adds by default.
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
@@ -98,6 +100,19 @@ func (f *regionFinder) Do(request *http.Request) (*http.Response, error) {
 	f.region = cmp.Or(response.Header.Get("X-Amz-Bucket-Region"), refusal.Region)
 	response.Body = io.NopCloser(bytes.NewReader(content))
 	return response, nil
+}
+
+// A redactor removes the query from the URL in an error. Errors reach logs and statuses, and a presigned URL would let
+// their readers write the object.
+type redactor struct{ next s3.HTTPClient }
+
+// Do implements s3.HTTPClient.
+func (r redactor) Do(request *http.Request) (*http.Response, error) {
+	response, err := r.next.Do(request)
+	if failed, hasURL := errors.AsType[*url.Error](err); hasURL {
+		failed.URL, _, _ = strings.Cut(failed.URL, "?")
+	}
+	return response, err
 }
 
 // newHTTPClient uses rclone's transport, which times out when a connection stalls, however long the transfer takes.
