@@ -121,7 +121,16 @@ var encodings = []string{"identity", "gzip", "identity"}
 
 // get opens an object as it is stored, and returns its size, ETag and headers. The size is zero if the server gives
 // none. The body is nil if the object does not exist.
-func (c *Client) get(ctx context.Context, bucket, key string) (_ task.Object, _ io.ReadCloser, err error) {
+func (c *Client) get(ctx context.Context, bucket, key string) (task.Object, io.ReadCloser, error) {
+	object, out, err := c.open(ctx, bucket, key)
+	if out == nil {
+		return object, nil, err
+	}
+	return object, out.Body, nil
+}
+
+// open is like get, but returns the whole reply.
+func (c *Client) open(ctx context.Context, bucket, key string) (_ task.Object, _ *s3.GetObjectOutput, err error) {
 	var out *s3.GetObjectOutput
 	var reply recorder
 	for _, encoding := range encodings {
@@ -139,7 +148,7 @@ func (c *Client) get(ctx context.Context, bucket, key string) (_ task.Object, _ 
 	if err != nil {
 		return task.Object{}, nil, failure.Wrap(task.SourceFailed, err)
 	}
-	return objectOf(key, out.ContentLength, reply.header), out.Body, nil
+	return objectOf(key, out.ContentLength, reply.header), out, nil
 }
 
 // head is like get. It returns nil if the object does not exist.

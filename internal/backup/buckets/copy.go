@@ -3,9 +3,7 @@ package buckets
 import (
 	"cmp"
 	"context"
-	"crypto/md5" //nolint:gosec // S3 defines ETags by it
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -144,7 +142,7 @@ func (p *pass) remove(ctx context.Context, key string) error {
 
 // transfer copies the current version of an object that the source has listed.
 func (p *pass) transfer(ctx context.Context, listed task.Object) error {
-	object, body, err := p.Source.get(ctx, p.From, listed.Key)
+	body, err := p.Source.download(ctx, p.From, listed.Key)
 	if err != nil {
 		return err
 	}
@@ -152,13 +150,16 @@ func (p *pass) transfer(ctx context.Context, listed task.Object) error {
 		return nil
 	}
 	defer body.Close()
+	object := body.object
 	delete(object.Metadata, sourceETag)
 
-	counted := &countingReader{from: body}
 	expected := cmp.Or(object.Size, listed.Size)
 	upload := p.Target.upload(p.To, object, func() error {
-		if counted.size != expected {
-			return failure.Final(fmt.Errorf("the source has sent %d bytes for an object of %d", counted.size, expected))
+		if body.size != expected {
+			return failure.Final(fmt.Errorf("the source has sent %d bytes for an object of %d", body.size, expected))
+		}
+		if err := p.Source.confirm(ctx, p.From, body); err != nil {
+			return err
 		}
 		current, err := p.Target.head(ctx, p.To, listed.Key) // a client may have written the key meanwhile
 		if err != nil {
@@ -169,32 +170,16 @@ func (p *pass) transfer(ctx context.Context, listed task.Object) error {
 	upload.Size = expected
 	upload.Header = func(content []byte) http.Header {
 		header := headerOf(object)
-		if content == nil || object.ETag != etagOf(content) {
+		if content == nil || object.ETag != body.etag() {
 			header.Set(metadataPrefix+sourceETag, object.ETag)
 		}
 		return header
 	}
-	if err := write(ctx, upload, counted); err != nil {
+	if err := write(ctx, upload, body); err != nil {
 		return err
 	}
-	p.Bytes.Add(counted.size)
+	p.Bytes.Add(body.size)
 	return nil
-}
-
-// etagOf returns the ETag that Garage gives an object that is written in one request.
-func etagOf(content []byte) string {
-	return fmt.Sprintf(`"%x"`, md5.Sum(content)) //nolint:gosec // see the import
-}
-
-type countingReader struct {
-	from io.Reader
-	size int64
-}
-
-func (r *countingReader) Read(p []byte) (int, error) {
-	n, err := r.from.Read(p)
-	r.size += int64(n)
-	return n, err
 }
 
 // NotKept names what the source has, or may have, beyond the current versions of its objects.

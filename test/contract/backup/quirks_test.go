@@ -19,6 +19,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/holdfast-dev/holdfast/internal/backup/s3client"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -194,6 +195,12 @@ var md5ETag = regexp.MustCompile(`[0-9a-f]{32}`)
 func TestCopyDownloadsNothingAgainIfETagsAreNotMD5(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()
+	t.Run("SSE-KMS", func(t *testing.T) { expectDownloadsWithOtherETags(t, "aws:kms", 1) })
+	t.Run("no stated reason", func(t *testing.T) { expectDownloadsWithOtherETags(t, "", 2) })
+}
+
+func expectDownloadsWithOtherETags(t *testing.T, encryption string, want int64) {
+	t.Helper()
 	g := startGarage(t)
 	source := g.bucket("source")
 	target := g.bucket("target")
@@ -203,6 +210,7 @@ func TestCopyDownloadsNothingAgainIfETagsAreNotMD5(t *testing.T) {
 		if r.Method == http.MethodGet && r.URL.Path == "/source/a" {
 			downloads.Add(1)
 		}
+		header.Set("X-Amz-Server-Side-Encryption", encryption)
 		scramble := func(sum string) string { return sum[16:] + sum[:16] }
 		header.Set("ETag", md5ETag.ReplaceAllStringFunc(header.Get("ETag"), scramble))
 		return []byte(md5ETag.ReplaceAllStringFunc(string(body), scramble))
@@ -210,14 +218,58 @@ func TestCopyDownloadsNothingAgainIfETagsAreNotMD5(t *testing.T) {
 
 	g.during(encrypted, func() {
 		expectSuccess(t, copyTask(source, target))
+		expectEqual(t, "downloads of the first copy", downloads.Load(), want)
 		expectSuccess(t, copyTask(source, target))
-		expectEqual(t, "downloads", downloads.Load(), 1)
+		expectEqual(t, "downloads of both copies", downloads.Load(), want)
 
 		source.put("a", "other")
 		expectSuccess(t, acknowledged(t, copyTask(source, target), "overwrites 1 objects"))
 	})
 
 	expectEqual(t, "objects", target.contents(), source.contents())
+}
+
+func TestCopyRepeatsADownloadThatWasDamaged(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	g := startGarage(t)
+	source := g.bucket("source")
+	target := g.bucket("target")
+	source.put("small", "content")
+	source.put("large", strings.Repeat("p", 8<<20+1))
+	var damaged sync.Map
+	flipOnce := g.editing(func(r *http.Request, _ http.Header, body []byte) []byte {
+		if r.Method != http.MethodGet || !strings.HasPrefix(r.URL.Path, "/source/") {
+			return body
+		}
+		if _, isRepeat := damaged.LoadOrStore(r.URL.Path, true); !isRepeat {
+			body[0] ^= 1
+		}
+		return body
+	})
+
+	g.during(flipOnce, func() { expectSuccess(t, copyTask(source, target)) })
+
+	expectEqual(t, "objects", target.contents(), source.contents())
+}
+
+func TestErrorsHaveNoPresignedURL(t *testing.T) {
+	t.Parallel()
+	hangsUp := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		panic(http.ErrAbortHandler)
+	}))
+	t.Cleanup(hangsUp.Close)
+	upload := s3client.Upload{
+		Client: s3client.New(t.Context(), task.S3{Endpoint: hangsUp.URL, AccessKeyID: "id", SecretAccessKey: "secret"}),
+		Bucket: "bucket", Key: "key", PartSize: 5 << 20,
+		Header: func([]byte) http.Header { return http.Header{"X-Amz-Meta-Title": {"two  spaces"}} },
+	}
+
+	err := upload.From(t.Context(), strings.NewReader("content"))
+
+	if text := fmt.Sprint(err); !strings.Contains(text, "/bucket/key") || strings.Contains(text, "X-Amz-Signature") {
+		t.Errorf("got %s, want an error with the address but no signature", text)
+	}
 }
 
 func TestCopyNamesAHeaderThatGarageRefuses(t *testing.T) {
