@@ -25,7 +25,7 @@ func (r *Report) queryGarage(
 ) bool {
 	ctx, cancel := withTimeout(ctx)
 	defer cancel()
-	cluster := client.ObjectKey{Namespace: cmp.Or(ref.Namespace, namespace), Name: ref.Name}
+	cluster := clusterKey(namespace, ref)
 	api, err := c.Session.GarageAdmin(ctx, cluster)
 	if err == nil {
 		err = query(ctx, api.Client)
@@ -35,6 +35,10 @@ func (r *Report) queryGarage(
 			" The list is from the last sync, and has at most 256 entries.")
 	}
 	return err == nil
+}
+
+func clusterKey(namespace string, ref v1beta1.ObjectReference) client.ObjectKey {
+	return client.ObjectKey{Namespace: cmp.Or(ref.Namespace, namespace), Name: ref.Name}
 }
 
 func ofBucket(ctx context.Context, c *catalog.Catalog, resource *v1beta1.GarageBucket) *Report {
@@ -60,9 +64,13 @@ func ofBucket(ctx context.Context, c *catalog.Catalog, resource *v1beta1.GarageB
 		})
 	}
 
+	cluster := clusterKey(resource.Namespace, resource.Spec.ClusterRef)
 	managers := map[string]*v1beta1.GarageKey{}
 	expiries := map[string]time.Time{}
 	for _, key := range catalog.All[v1beta1.GarageKey](ctx, c, resource.Namespace) {
+		if clusterKey(key.Namespace, key.Spec.ClusterRef) != cluster && managers[key.Status.AccessKeyID] != nil {
+			continue // an imported key can have the same ID in another Garage cluster
+		}
 		managers[key.Status.AccessKeyID] = key
 		managers[ptr.Deref(key.Status.PreviousKey, v1beta1.PreviousKey{}).AccessKeyID] = key
 		if key.Status.ExpiresAt != nil {

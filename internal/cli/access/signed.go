@@ -38,7 +38,8 @@ func readSignedAccount(ctx context.Context, c *catalog.Catalog, key string, name
 
 	found := account{name: key, notes: []string{noteSignedElsewhere}}
 	own, isKnown := all[key]
-	if isWithdrawn(ctx, c, key, namespaces) || (isKnown && own.Limits.Conn == 0 && own.Limits.LeafNodeConn == 0) {
+	admitsNone := isKnown && own.Limits.Conn == 0 && own.Limits.LeafNodeConn == 0
+	if admitsNone || isWithdrawn(ctx, c, key, own.resource, namespaces) {
 		return account{name: key, notes: []string{
 			"The account is disabled or deleted. A server that has received this change admits none of its users.",
 		}}
@@ -53,6 +54,7 @@ func readSignedAccount(ctx context.Context, c *catalog.Catalog, key string, name
 			"No NatsAccount that you can read has this account, so its roles, revocations and imports are unknown.")
 	}
 
+	var undecided []string
 	for _, user := range users {
 		signed := claims.DecodeUser(cmp.Or(user.Status.JWT, user.Status.IssuedJWT))
 		if catalog.AccountKeyOf(signed) != key {
@@ -62,18 +64,29 @@ func readSignedAccount(ctx context.Context, c *catalog.Catalog, key string, name
 			found.notes = append(found.notes,
 				"Earlier credentials of NatsUser "+user.Namespace+"/"+user.Name+" are still being revoked.")
 		}
-		if p, isValid := principalOf(user, signed, own.AccountClaims); isValid {
+		if !isKnown && user.Spec.Role != "" {
+			undecided = append(undecided, user.Namespace+"/"+user.Name)
+		} else if p, isValid := principalOf(user, signed, own.AccountClaims); isValid {
 			found.principals = append(found.principals, p)
 		}
+	}
+	if len(undecided) > 0 {
+		found.notes = append(found.notes,
+			"The roles of these NatsUsers may also give access: "+strings.Join(undecided, ", ")+".")
 	}
 	return found
 }
 
-// isWithdrawn reports whether a NatsOperator has deleted or disabled the account with the given key.
-func isWithdrawn(ctx context.Context, c *catalog.Catalog, key string, namespaces []string) bool {
+// isWithdrawn reports whether a NatsOperator has deleted or disabled the account with the given key. If a NatsAccount
+// has the key, only its own NatsOperator counts, because the account may have moved from another one.
+func isWithdrawn(
+	ctx context.Context, c *catalog.Catalog, key string, resource *v1beta1.NatsAccount, namespaces []string,
+) bool {
 	isSame := func(deleted v1beta1.DeletedAccount) bool { return deleted.PublicKey == key }
 	hasIt := func(operator *v1beta1.NatsOperator) bool {
-		return slices.ContainsFunc(operator.Status.DeletedAccounts, isSame)
+		isOwn := resource == nil || (resource.Spec.OperatorRef.Name == operator.Name &&
+			resource.Spec.OperatorRef.NamespaceFrom(resource.Namespace) == operator.Namespace)
+		return isOwn && slices.ContainsFunc(operator.Status.DeletedAccounts, isSame)
 	}
 	return slices.ContainsFunc(catalog.All[v1beta1.NatsOperator](ctx, c, namespaces...), hasIt)
 }
@@ -115,9 +128,6 @@ func principalOf(user *v1beta1.NatsUser, signed *jwt.UserClaims, signedBy *jwt.A
 	entry := Entry{Kind: v1beta1.KindNatsUser, Namespace: user.Namespace, Name: user.Name}
 	limits := signed.UserPermissionLimits
 	if signed.Expires != 0 && signed.Expires < time.Now().Unix() {
-		return principal{}, false
-	}
-	if signedBy == nil && user.Spec.Role != "" {
 		return principal{}, false
 	}
 

@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 
 	"github.com/nats-io/jwt/v2"
@@ -23,6 +24,13 @@ const KindStaticUser = "static user"
 // readStaticAccount returns an account of spec.staticAuth, or that of a cluster without authentication.
 func readStaticAccount(ctx context.Context, c *catalog.Catalog, name string, cluster *v1beta1.NatsCluster) account {
 	found := account{name: cmp.Or(name, render.GlobalAccount)}
+	if cluster.Spec.StaticAuth == nil && mayDefineUsers(cluster.Spec.ExtraConfig) {
+		found.isUnknown = true
+		found.notes = []string{
+			"The users are unknown, because spec.extraConfig can define them. If it defines none, every client has access.",
+		}
+		return found
+	}
 	if cluster.Spec.StaticAuth == nil {
 		anyone := Entry{Kind: "client", Name: "anyone", Details: []string{"the cluster declares no authentication"}}
 		found.principals = []principal{userWith(anyone, jwt.Permissions{})}
@@ -56,6 +64,15 @@ func readStaticAccount(ctx context.Context, c *catalog.Catalog, name string, clu
 		}
 	}
 	return found
+}
+
+// mayDefineUsers reports whether the extra configuration has, or as a Secret may have, settings for logins.
+func mayDefineUsers(extra v1beta1.ExtraConfig) bool {
+	var inline struct{ Accounts, Authorization any } // like the servers, this ignores the case of keys
+	if extra.Inline != nil {
+		_ = json.Unmarshal(extra.Inline.Raw, &inline) // the schema admits only objects
+	}
+	return extra.SecretKeyRef.Name != "" || inline.Accounts != nil || inline.Authorization != nil
 }
 
 // readAuth returns the users and accounts that the servers were given, or else those of the spec.

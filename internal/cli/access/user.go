@@ -161,33 +161,30 @@ func (r *Report) addStreams(ctx context.Context, c *catalog.Catalog, streams map
 	}
 }
 
-// queryStreams lists the streams through the first connection that allows it.
+// queryStreams lists the streams through the first connection that allows it. The connections share one timeout, so
+// that the delay while the servers are down does not grow with their number.
 func queryStreams(
 	ctx context.Context, c *catalog.Catalog, connections []*natsv1beta1.NatsConnection,
-) (streams []stream, err error) {
-	for _, connection := range connections {
-		if streams, err = queryThrough(ctx, c, connection); err == nil {
-			break
-		}
-	}
-	return streams, err
-}
-
-func queryThrough(ctx context.Context, c *catalog.Catalog, connection *natsv1beta1.NatsConnection) ([]stream, error) {
+) ([]stream, error) {
 	listing, cancel := withTimeout(ctx)
 	defer cancel()
-	api, err := c.JetStream(listing, connection)
-	if err != nil {
-		return nil, err
+	var failure error
+	for _, connection := range connections {
+		var listed []*jsapi.Info
+		api, err := c.JetStream(listing, connection)
+		if err == nil {
+			err = jsapi.Client{Transport: api}.List(listing, func(_ string, info *jsapi.Info) { listed = append(listed, info) })
+		}
+		if err == nil {
+			return allWithConsumers(ctx, api, listed)
+		}
+		failure = cmp.Or(failure, err)
 	}
+	return nil, failure
+}
 
-	var listed []*jsapi.Info
-	err = jsapi.Client{Transport: api}.List(listing, func(_ string, info *jsapi.Info) { listed = append(listed, info) })
-	if err != nil {
-		return nil, err
-	}
-
-	streams := make([]stream, len(listed))
+func allWithConsumers(ctx context.Context, api jsapi.Transport, listed []*jsapi.Info) (streams []stream, err error) {
+	streams = make([]stream, len(listed))
 	for i, info := range listed {
 		if streams[i], err = withConsumers(ctx, api, info); err != nil {
 			return nil, err
