@@ -54,6 +54,8 @@ type GarageUse struct {
 type garageCluster struct {
 	reader
 	key client.ObjectKey
+	// isListed is true if the list of GarageClusters has one that leads to it.
+	isListed bool
 	// names has the GarageClusters that lead to it. It is empty if the user may not read them.
 	names   []string
 	buckets []*v1beta1.GarageBucket
@@ -80,28 +82,33 @@ func (r reader) readGarage(ctx context.Context) {
 	}
 
 	for _, cluster := range catalog.All[v1beta2.GarageCluster](ctx, r.Catalog) {
-		clusterOf(cluster.Namespace, v1beta1.ObjectReference{Name: cluster.Name})
+		clusterOf(cluster.Namespace, v1beta1.ObjectReference{Name: cluster.Name}).isListed = true
 	}
 	for _, bucket := range catalog.All[v1beta1.GarageBucket](ctx, r.Catalog) {
-		if bucket.Status.BucketID != "" {
-			g := clusterOf(bucket.Namespace, bucket.Spec.ClusterRef)
-			g.buckets = append(g.buckets, bucket)
-			known[bucket.Status.BucketID] = true
-		}
+		g := clusterOf(bucket.Namespace, bucket.Spec.ClusterRef)
+		g.buckets = append(g.buckets, bucket)
+		known[bucket.Status.BucketID] = true
 	}
 	for _, key := range catalog.All[v1beta1.GarageKey](ctx, r.Catalog) {
-		if key.Status.AccessKeyID != "" {
-			g := clusterOf(key.Namespace, key.Spec.ClusterRef)
-			g.keys = append(g.keys, key)
-			known[key.Status.AccessKeyID] = true
-			known[ptr.Deref(key.Status.PreviousKey, v1beta1.PreviousKey{}).AccessKeyID] = true
-		}
+		g := clusterOf(key.Namespace, key.Spec.ClusterRef)
+		g.keys = append(g.keys, key)
+		known[key.Status.AccessKeyID] = true
+		known[ptr.Deref(key.Status.PreviousKey, v1beta1.PreviousKey{}).AccessKeyID] = true
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(clusters)) {
-		clusters[name].read(ctx)
+		if g := clusters[name]; g.mayHaveData() {
+			g.read(ctx)
+		}
 	}
 	slices.SortStableFunc(r.report.Garage, func(a, b GarageUse) int { return cmp.Compare(a.Namespace, b.Namespace) })
+}
+
+// mayHaveData is false if no GarageCluster was found and no resource has reached it, as with a mistyped clusterRef.
+func (g *garageCluster) mayHaveData() bool {
+	return g.isListed ||
+		slices.ContainsFunc(g.buckets, func(bucket *v1beta1.GarageBucket) bool { return bucket.Status.BucketID != "" }) ||
+		slices.ContainsFunc(g.keys, func(key *v1beta1.GarageKey) bool { return key.Status.AccessKeyID != "" })
 }
 
 func (g *garageCluster) row(namespace string) *GarageUse {
@@ -123,7 +130,7 @@ func (g *garageCluster) read(ctx context.Context) {
 	for _, resource := range g.buckets {
 		if bucket, exists := buckets[resource.Status.BucketID]; exists {
 			g.row(resource.Namespace).add(bucket)
-		} else if err != nil {
+		} else if err != nil && resource.Status.BucketID != "" {
 			last := ptr.Deref(resource.Status.QuotaUsage, v1beta1.QuotaUsage{})
 			g.row(resource.Namespace).add(adminapi.Bucket{
 				Objects: ptr.Deref(last.ObjectCount, 0), Bytes: ptr.Deref(last.SizeBytes, 0),
@@ -132,7 +139,9 @@ func (g *garageCluster) read(ctx context.Context) {
 		}
 	}
 	for _, key := range g.keys {
-		g.row(key.Namespace).Keys.Used++
+		if key.Status.AccessKeyID != "" {
+			g.row(key.Namespace).Keys.Used++
+		}
 	}
 
 	var grants v1beta1.GarageReferenceGrantList

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
@@ -19,22 +20,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
-// An installation identifies the markers that this Kubernetes cluster's operator has written.
-type installation struct {
-	id      owner.ID
-	cluster owner.Cluster
-}
-
-func (i installation) isElsewhere(marked owner.Cluster) bool {
-	return marked != "" && i.cluster != "" && marked != i.cluster
-}
-
 // addUndeclared lists the buckets and keys without a resource. granted has the namespaces that the grants name.
 func (g *garageCluster) addUndeclared(
 	ctx context.Context, buckets map[string]adminapi.Bucket, keys []adminapi.Key, granted []string,
 ) {
-	own := installation{id: owner.ID(g.Session.OwnerID(ctx, garagecontroller.Owner, g.key.Namespace).String())}
-	own.cluster, _ = owner.ReadCluster(ctx, g.Session) // optional
+	own := g.installationOf(ctx, garagecontroller.Owner, g.key.Namespace)
 
 	// A bucket's marker has only a digest of its namespace, which may have been deleted.
 	namespaces := append(slices.AppendSeq(slices.Clone(granted), maps.Keys(g.rows)), g.Session.Namespace)
@@ -46,29 +36,62 @@ func (g *garageCluster) addUndeclared(
 		found := describeKey(key, own)
 		namespaces = append(namespaces, found.Namespace)
 		if !g.known[key.ID] && found.Namespace != "" && catalog.Sees[v1beta1.GarageKey](ctx, g.Catalog, found.Namespace) {
-			g.record(found)
+			g.record(found, v1beta1.KindGarageKey, g.pendingKey(key, own))
 			g.row(found.Namespace).Keys.Used++
 		}
 	}
 
 	namespaces = lists.Unique(namespaces)
+	waiting := lists.Filter(g.buckets, func(resource *v1beta1.GarageBucket) bool {
+		return buckets[resource.Status.BucketID].ID == ""
+	})
 	for _, bucket := range buckets {
 		if g.known[bucket.ID] {
 			continue
 		}
 		found := describeBucket(bucket, own, namespaces)
 		if marker.OfBucket(bucket).IsZero() || catalog.Sees[v1beta1.GarageBucket](ctx, g.Catalog, found.Namespace) {
-			g.record(found)
+			g.record(found, v1beta1.KindGarageBucket, pendingBucket(waiting, bucket, own))
 			g.row(found.Namespace).add(bucket)
 		}
 	}
 }
 
-// record adds a bucket or key to the report, if the user has asked for its namespace.
-func (g *garageCluster) record(found Undeclared) {
+// pendingKey returns the GarageKey that has yet to reclaim the key, or nil.
+func (g *garageCluster) pendingKey(key adminapi.Key, own installation) client.Object {
+	identity := marker.OfKey(key).Identity
+	for _, resource := range g.keys {
+		if resource.Status.AccessKeyID == "" && own.id.Of(v1beta1.KindGarageKey, resource) == identity {
+			return resource
+		}
+	}
+	return nil
+}
+
+// pendingBucket returns the GarageBucket that declares the bucket, among those that have none, or nil.
+func pendingBucket(waiting []*v1beta1.GarageBucket, bucket adminapi.Bucket, own installation) client.Object {
+	marked := marker.OfBucket(bucket)
+	for _, resource := range waiting {
+		isSuccessor := marked.Identity == own.id.Of(v1beta1.KindGarageBucket, resource).Digest()
+		hasName := slices.Contains(bucket.GlobalAliases, cmp.Or(resource.Spec.GlobalAlias, resource.Name))
+		if isSuccessor || resource.Spec.BucketID == bucket.ID || (hasName && marked.IsZero()) {
+			return resource
+		}
+	}
+	return nil
+}
+
+// record adds a bucket or key to the report, if the user has asked for its namespace. pending is the resource of the
+// given kind that declares it without managing it, or nil.
+func (g *garageCluster) record(found Undeclared, kind string, pending client.Object) {
 	g.known[found.ID] = true
 	found.Cluster = g.key.String()
-	if g.selects(found.Namespace, g.key.Namespace) {
+	if !g.selects(found.Namespace, g.key.Namespace) {
+		return
+	}
+	if pending != nil {
+		g.notePending(found, kind, pending)
+	} else {
 		g.report.Undeclared = append(g.report.Undeclared, found)
 	}
 }

@@ -48,22 +48,28 @@ type natsReader struct {
 	// counted has the UIDs of the resources whose stream was found.
 	counted map[string]bool
 	rows    map[JetStreamUse]*JetStreamUse
-	// ownerIDs caches ownerID.
-	ownerIDs map[string]owner.ID
+	// installations caches installationFor by namespace, and accountIDs caches the account of each NatsConnection.
+	installations map[string]installation
+	accountIDs    map[client.ObjectKey]string
 }
 
-func (r reader) readNATS(ctx context.Context) {
+func newNATSReader(ctx context.Context, r reader) *natsReader {
 	n := &natsReader{
 		reader: r, resources: r.Streams(ctx), byName: map[string][]managed.Resource{},
 		answered: map[client.ObjectKey]bool{}, counted: map[string]bool{}, rows: map[JetStreamUse]*JetStreamUse{},
-		ownerIDs: map[string]owner.ID{},
+		installations: map[string]installation{}, accountIDs: map[client.ObjectKey]string{},
 	}
 	for _, declared := range n.resources {
 		name := declared.Spec.ServerName()
 		n.byName[name] = append(n.byName[name], declared)
 	}
+	return n
+}
 
+func (r reader) readNATS(ctx context.Context) {
+	n := newNATSReader(ctx, r)
 	complete := n.queryAll(ctx)
+	n.findOwnStreams()
 	accounts := n.describeAccounts(ctx, complete)
 	for i, account := range n.stored {
 		n.addAccount(ctx, account, accounts[i])
@@ -155,6 +161,17 @@ func (a *storedAccount) isSameAs(other *storedAccount) bool {
 	return len(a.streams) == 0 && len(other.streams) == 0 && a.id == other.id && a.cluster == other.cluster
 }
 
+// findOwnStreams sets n.counted.
+func (n *natsReader) findOwnStreams() {
+	for _, account := range n.stored {
+		for _, stream := range account.streams {
+			if declared := lists.Find(n.byName[stream.name], stream.belongsTo); declared != nil {
+				n.counted[declared.UID()] = true
+			}
+		}
+	}
+}
+
 // addAccount adds an account and its streams to the report.
 func (n *natsReader) addAccount(ctx context.Context, stored *storedAccount, account Account) {
 	isSelected := n.selects(account.Namespace, stored.home)
@@ -164,7 +181,6 @@ func (n *natsReader) addAccount(ctx context.Context, stored *storedAccount, acco
 		namespace := cmp.Or(identity.Namespace, account.Namespace)
 		declared := lists.Find(n.byName[stream.name], stream.belongsTo)
 		if declared != nil {
-			n.counted[declared.UID()] = true
 			namespace = declared.Object.GetNamespace()
 		}
 		if !isSelected && !n.selects(namespace) {
@@ -173,9 +189,9 @@ func (n *natsReader) addAccount(ctx context.Context, stored *storedAccount, acco
 
 		isShown = true
 		if declared == nil && (!isMarked || n.SeesStreams(ctx, namespace)) {
-			n.report.Undeclared = append(n.report.Undeclared, Undeclared{
+			n.record(ctx, stored, Undeclared{
 				Type: "stream", Cluster: stored.cluster, Account: account.Name, Name: stream.name, Namespace: namespace,
-				Items: stream.messages, Bytes: stream.bytes, Origin: stream.origin(n.ownerID(ctx, stored.home)),
+				Items: stream.messages, Bytes: stream.bytes, Origin: stream.origin(n.installationFor(ctx, stored.home)),
 			})
 		}
 		if namespace != "" {
@@ -189,12 +205,38 @@ func (n *natsReader) addAccount(ctx context.Context, stored *storedAccount, acco
 	}
 }
 
-// ownerID returns the owner ID of the JetStream controller that watches the namespace.
-func (n *natsReader) ownerID(ctx context.Context, namespace string) owner.ID {
-	if _, isKnown := n.ownerIDs[namespace]; !isKnown {
-		n.ownerIDs[namespace] = n.Session.OwnerID(ctx, kube.JetStreamController, namespace)
+// record adds a stream that no resource manages to the report. A resource of its name that has no stream of its own
+// declares it, unless that resource is known to use another account.
+func (n *natsReader) record(ctx context.Context, stored *storedAccount, found Undeclared) {
+	for _, declared := range n.byName[found.Name] {
+		if n.counted[declared.UID()] {
+			continue
+		}
+		if id := n.accountID(ctx, catalog.ConnectionKey(declared)); id == "" || id == stored.id {
+			n.notePending(found, declared.Kind(), declared.Object)
+			return
+		}
 	}
-	return n.ownerIDs[namespace]
+	n.report.Undeclared = append(n.report.Undeclared, found)
+}
+
+// accountID returns the account that a NatsConnection logs in to, or "" if that is unknown.
+func (n *natsReader) accountID(ctx context.Context, key client.ObjectKey) string {
+	if _, isKnown := n.accountIDs[key]; isKnown {
+		return n.accountIDs[key]
+	}
+	if connection := catalog.Find[natsv1beta1.NatsConnection](ctx, n.Catalog, key.Namespace, key.Name); connection != nil {
+		n.accountIDs[key] = n.AccountOf(ctx, connection)
+	}
+	return n.accountIDs[key]
+}
+
+// installationFor returns the installation of the JetStream controller that watches the namespace.
+func (n *natsReader) installationFor(ctx context.Context, namespace string) installation {
+	if _, isKnown := n.installations[namespace]; !isKnown {
+		n.installations[namespace] = n.installationOf(ctx, kube.JetStreamController, namespace)
+	}
+	return n.installations[namespace]
 }
 
 // belongsTo reports whether a resource that declares a stream of this name means this one. The creation time
@@ -211,14 +253,14 @@ func (s *storedStream) belongsTo(declared managed.Resource) bool {
 	return s.uid == declared.UID() || (isNamed && err != nil)
 }
 
-func (s *storedStream) origin(own owner.ID) string {
+func (s *storedStream) origin(own installation) string {
 	identity, isMarked := owner.Parse(s.identity)
 	switch {
 	case strings.HasPrefix(s.name, "$MQTT_"):
 		return "the servers keep it for MQTT clients"
 	case !isMarked:
 		return originUnmanaged
-	case identity.ID.String() != own.String():
+	case identity.ID != own.id || own.isElsewhere(s.ownerCluster):
 		return originElsewhere
 	}
 	return "left by " + identity.Kind + " " + identity.Name

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -45,8 +46,9 @@ type storedStream struct {
 	name            string
 	created         []time.Time
 	messages, bytes int64
-	// uid and identity are those of the ownership marker.
+	// uid, identity and ownerCluster are those of the ownership marker.
 	uid, identity string
+	ownerCluster  owner.Cluster
 }
 
 // queryCluster returns the accounts of a NatsCluster from the monitoring ports, which need no login and also show the
@@ -119,6 +121,7 @@ func (a *storedAccount) addReplica(replica monitorapi.Stream) {
 	config := cmp.Or(replica.Config, &monitorapi.StreamConfig{})
 	stream.uid = cmp.Or(stream.uid, config.Metadata.Owner)
 	stream.identity = cmp.Or(stream.identity, config.Metadata.Identity)
+	stream.ownerCluster = cmp.Or(stream.ownerCluster, owner.ParseCluster(config.Metadata.Cluster))
 	if config.Storage == storageMemory {
 		a.use.Memory.Used += int64(replica.State.Bytes)
 	} else {
@@ -159,7 +162,7 @@ func (r reader) queryConnection(ctx context.Context, connection *natsv1beta1.Nat
 		marker := stream.Config.Owner()
 		account.streams[name] = &storedStream{
 			name: name, created: []time.Time{stream.Created}, messages: stream.State.Messages, bytes: stream.State.Bytes,
-			uid: marker.UID, identity: marker.Identity,
+			uid: marker.UID, identity: marker.Identity, ownerCluster: marker.Cluster,
 		}
 	})
 	if err != nil {

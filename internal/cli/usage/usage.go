@@ -4,10 +4,14 @@ package usage
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // A Report is the output of the usage command. Sizes are in bytes, and clusters have the form NAMESPACE/NAME.
@@ -19,7 +23,8 @@ type Report struct {
 	Undeclared []Undeclared   `json:"undeclared"`
 	// Failures describes the servers that did not answer. The totals then lack their data, or have earlier values.
 	Failures []string `json:"failures,omitempty"`
-	// Notes describes the servers that RBAC does not let the user query.
+	// Notes describes the servers that RBAC does not let the user query, and the data that a resource declares but does
+	// not manage yet.
 	Notes []string `json:"notes,omitempty"`
 	// Denied lists the kinds that the user may not list in all namespaces.
 	Denied []string `json:"denied,omitempty"`
@@ -55,6 +60,16 @@ const (
 	originElsewhere = "another installation manages it"
 )
 
+// An installation identifies the markers that a controller of this Kubernetes cluster has written.
+type installation struct {
+	id      owner.ID
+	cluster owner.Cluster
+}
+
+func (i installation) isElsewhere(marked owner.Cluster) bool {
+	return marked != "" && i.cluster != "" && marked != i.cluster
+}
+
 // A reader builds a Report.
 type reader struct {
 	*catalog.Catalog
@@ -74,6 +89,7 @@ func Read(ctx context.Context, s *kube.Session) (*Report, error) {
 	r.readNATS(ctx)
 	r.readNATSGrants(ctx)
 	report.Denied = r.Denied()
+	slices.Sort(report.Notes)
 	slices.SortFunc(report.Undeclared, func(a, b Undeclared) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Cluster, b.Cluster),
 			cmp.Compare(a.Type, b.Type), cmp.Compare(a.Account, b.Account), cmp.Compare(a.Name, b.Name))
@@ -98,6 +114,20 @@ func (r reader) fail(what string, err error) {
 	} else {
 		r.report.Failures = append(r.report.Failures, catalog.Explain(what, err))
 	}
+}
+
+// installationOf returns the installation of the named controller that watches the namespace.
+func (r reader) installationOf(ctx context.Context, controller, namespace string) installation {
+	own := installation{id: owner.ID(r.Session.OwnerID(ctx, controller, namespace).String())}
+	own.cluster, _ = owner.ReadCluster(ctx, r.Session) // optional
+	return own
+}
+
+// notePending records data that a resource has yet to reclaim or adopt. Listing it as undeclared would invite its
+// deletion.
+func (r reader) notePending(found Undeclared, kind string, resource client.Object) {
+	r.report.Notes = append(r.report.Notes, fmt.Sprintf("%s %s declares %s %s on %s, but does not manage it yet.",
+		kind, client.ObjectKeyFromObject(resource), found.Type, found.Name, found.Cluster))
 }
 
 // lower returns the lower of two limits.

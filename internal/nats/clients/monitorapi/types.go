@@ -209,9 +209,10 @@ type StreamConfig struct {
 		Tags    []string `json:"tags,omitempty"`
 	} `json:"placement,omitzero"`
 	Metadata struct {
-		// Owner and Identity are the JetStream controller's ownership marker.
+		// Owner, Identity and Cluster are the JetStream controller's ownership marker.
 		Owner    string `json:"jetstream.nats.mikluko.io/owner,omitempty"`
 		Identity string `json:"jetstream.nats.mikluko.io/identity,omitempty"`
+		Cluster  string `json:"jetstream.nats.mikluko.io/kubernetes-cluster,omitempty"`
 	} `json:"metadata,omitzero"`
 }
 
