@@ -170,6 +170,9 @@ func (s *session) readServers(ctx context.Context) (servers forecast.Servers, er
 		return servers, nil
 	}
 
+	if cluster.Spec.Gateway != nil {
+		servers.Cluster = s.PinnedCluster()
+	}
 	servers.Members = int64(cluster.Spec.Replicas)
 	if status := cluster.Status.JetStream; status != nil {
 		servers.MaxMemory = bytesOf(status.Limits.MaxMemoryStore)

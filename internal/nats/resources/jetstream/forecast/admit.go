@@ -1,6 +1,7 @@
 package forecast
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -86,8 +87,12 @@ func (v view) admitStream(ctx context.Context, current *jsapi.Info, desired conf
 		a.servers = servers
 	}
 	for _, other := range all {
-		if other.Name() != desired.Text("name") {
-			a.others = append(a.others, other.Config)
+		if other.Name() == desired.Text("name") {
+			continue
+		}
+		a.others = append(a.others, other.Config)
+		if servers.Cluster == "" || servers.Cluster == clusterOf(other) {
+			a.neighbours = append(a.neighbours, other.Config)
 		}
 	}
 
@@ -102,6 +107,13 @@ func (v view) admitStream(ctx context.Context, current *jsapi.Info, desired conf
 	return nil
 }
 
+// clusterOf returns the cluster to which a stream is pinned, or else the one that stores it. It is "" if unknown.
+func clusterOf(stream *jsapi.Info) string {
+	placement, _ := stream.Config["placement"].(map[string]any)
+	pinned, _ := placement["cluster"].(string)
+	return cmp.Or(pinned, stream.Cluster.Name)
+}
+
 // An admission is a stream with everything that decides whether the servers accept it.
 type admission struct {
 	stream  config.Config
@@ -109,6 +121,8 @@ type admission struct {
 	others  []config.Config
 	account jsapi.Account
 	servers Servers
+	// neighbours has those of the others that are on the same servers.
+	neighbours []config.Config
 }
 
 func replicasOf(stream config.Config) int64 { return max(stream.Int("num_replicas"), 1) }
@@ -188,7 +202,7 @@ func (a admission) serverTotals() *jsapi.Error {
 	if limit <= 0 || size <= 0 {
 		return nil
 	}
-	if size > limit || a.reserved(a.others, true /* perReplica */) > float64(limit)*float64(a.servers.Members) {
+	if size > limit || a.reserved(a.neighbours, true /* perReplica */) > float64(limit)*float64(a.servers.Members) {
 		return byStorage(a.stream, errMemory, errStorage)
 	}
 	return nil

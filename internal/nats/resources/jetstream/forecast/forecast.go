@@ -25,6 +25,8 @@ import (
 type Servers struct {
 	IsStandalone bool
 	Members      int64
+	// Cluster names the servers if they are only a part of a supercluster.
+	Cluster string
 	// MaxMemory and MaxFile are the store limits of each server, in bytes.
 	MaxMemory, MaxFile int64
 }

@@ -55,3 +55,22 @@ func TestNewStreamMustFitTheServersAndTheTiers(t *testing.T) {
 		}
 	}
 }
+
+func TestPinnedStreamCompetesOnlyWithinItsCluster(t *testing.T) {
+	var server scratch.Server
+	t.Cleanup(server.Close)
+	account := New(server.Request)
+	create := func(name, cluster string) error {
+		servers := Servers{Cluster: cluster, Members: 1, MaxFile: 100}
+		source := Source{Servers: func(context.Context) (Servers, error) { return servers, nil }}
+		stream := config.Config{"name": name, "storage": "file", "placement": map[string]any{"cluster": cluster}}
+		_, err := jsapi.Client{Transport: account.Over(source)}.Create(t.Context(), name, stream.WithInt("max_bytes", 60))
+		return err
+	}
+
+	must.Succeed(t, create("first", "east"))
+	must.Succeed(t, create("second", "west"))
+	if err := create("third", "east"); !errors.Is(err, errStorage) {
+		t.Errorf("got %v, want %v", err, errStorage)
+	}
+}
