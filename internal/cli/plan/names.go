@@ -20,7 +20,7 @@ import (
 // A claim is something that only one resource can have, such as the name of a bucket in a GarageCluster.
 type claim struct {
 	noun, name string
-	// server is the GarageCluster, NatsConnection, account or namespace within which the name is unique.
+	// server is the GarageCluster, NatsConnection, account or namespace within which the name is unique, if any.
 	server client.ObjectKey
 }
 
@@ -36,6 +36,11 @@ func claimsOf(accepted client.Object) (wanted []claim) {
 		wanted = []claim{
 			{noun: "bucket", name: cmp.Or(typed.Spec.GlobalAlias, typed.Name), server: cluster},
 			{noun: "bucket ID", name: typed.Spec.BucketID, server: cluster},
+		}
+		if exposure := typed.Spec.WebsiteExposure; exposure != nil {
+			for _, host := range exposure.Hostnames {
+				wanted = append(wanted, claim{noun: "hostname", name: host})
+			}
 		}
 	case *garagev1beta1.GarageKey:
 		wanted = []claim{{noun: "Secret", name: cmp.Or(typed.Spec.SecretTemplate.Name, typed.Name), server: namespace}}

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/website"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -45,8 +46,10 @@ func Preview(
 
 	steps.Refuse(err)
 	steps.Refuse(p.checkQuotas())
-	if websiteOf(bucket.Spec.Website).Enabled {
+	if websiteOf(bucket.Spec.Website).Enabled && !p.Target.ServesWebsites() {
 		steps.Refuse(p.checkWebsiteServed())
+	} else {
+		steps.Refuse(website.Preview(ctx, session, bucket))
 	}
 	return append(steps, p.previewKeys(ctx)...)
 }

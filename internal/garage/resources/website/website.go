@@ -51,6 +51,8 @@ type site struct {
 	bucket *v1beta1.GarageBucket
 	writer exposure.Writer
 	target connect.Target
+	// isPreview is true if the other GarageBuckets have specs that their statuses do not reflect yet.
+	isPreview bool
 }
 
 func newSite(session *managed.Session, bucket *v1beta1.GarageBucket) *site {
@@ -359,7 +361,8 @@ func (s *site) checkUnused(ctx context.Context, host string) error {
 	isTaken := slices.ContainsFunc(routing.Items, func(other v1beta1.GarageBucket) bool {
 		age := other.CreationTimestamp.Compare(s.bucket.CreationTimestamp.Time)
 		isOlder := age < 0 || (age == 0 && other.UID < s.bucket.UID)
-		return other.UID != s.bucket.UID && (!holds || isOlder)
+		isReleased := s.isPreview && releases(&other, host)
+		return other.UID != s.bucket.UID && (!holds || isOlder) && !isReleased
 	})
 	if alias := s.aliasOf(host); !holds && alias != host && alias != s.bucket.Status.GlobalAlias {
 		named, err := s.namedBuckets(ctx, alias)
