@@ -29,8 +29,8 @@ import (
 // A commit has the objects that are applied together, so that their references to each other can be resolved.
 type commit struct {
 	live client.Client
-	// objects has the accepted objects of Holdfast's kinds as the API server would store them, and the Secrets,
-	// ConfigMaps and NetworkPolicies.
+	// objects has the accepted objects of Holdfast's kinds as the API server would store them, and the built-in
+	// objects that they can depend on.
 	objects map[objectID]client.Object
 	// unreadable has the Secrets whose values the manifests do not show, each with the data keys that they do show.
 	unreadable map[client.ObjectKey][]string
@@ -53,7 +53,7 @@ func (c commit) add(object client.Object) {
 	c.objects[objectID{kind: reflect.TypeOf(object), ObjectKey: client.ObjectKeyFromObject(object)}] = object
 }
 
-// addIfReferable adds a manifest that is a Secret, a ConfigMap or a NetworkPolicy. namespace is the default.
+// addIfReferable adds a Secret, ConfigMap, NetworkPolicy, PVC or Namespace. namespace is the default.
 func (c commit) addIfReferable(manifest *unstructured.Unstructured, namespace string) {
 	namespace = cmp.Or(manifest.GetNamespace(), namespace)
 	if name, dataKeys := unreadableSecretOf(manifest); name != "" {
@@ -68,6 +68,13 @@ func (c commit) addIfReferable(manifest *unstructured.Unstructured, namespace st
 	typed.SetNamespace(namespace)
 	switch typed := typed.(type) {
 	case *corev1.ConfigMap, *networkingv1.NetworkPolicy:
+		c.add(typed)
+	case *corev1.PersistentVolumeClaim:
+		typed.Status.Phase = corev1.ClaimBound // a preview assumes that of the operator's new PVCs too
+		c.add(typed)
+	case *corev1.Namespace:
+		typed.Namespace = ""
+		typed.Labels = merged(typed.Labels, map[string]string{corev1.LabelMetadataName: typed.Name})
 		c.add(typed)
 	case *corev1.Secret:
 		if typed.Data == nil {
@@ -108,7 +115,8 @@ func (c commit) complete(key client.ObjectKey, into client.Object, err error) (b
 	return true, nil
 }
 
-// edit turns a stored object into what the commit makes of it. A Secret or a ConfigMap keeps its other keys.
+// edit turns a stored object into what the commit makes of it. A Secret or a ConfigMap keeps its other keys,
+// and a Namespace its other labels.
 func (c commit) edit(stored client.Object) {
 	switch planned := c.find(client.ObjectKeyFromObject(stored), stored).(type) {
 	case *corev1.Secret:
@@ -117,6 +125,8 @@ func (c commit) edit(stored client.Object) {
 	case *corev1.ConfigMap:
 		configMap := stored.(*corev1.ConfigMap)
 		configMap.Data = merged(configMap.Data, planned.Data)
+	case *corev1.Namespace:
+		stored.SetLabels(merged(stored.GetLabels(), planned.Labels))
 	case *natsv1beta1.NatsOperatorTrust, *natsv1beta1.NatsAccountTrust:
 		overwrite(stored, planned)
 	}
@@ -243,7 +253,8 @@ func (o overlay) Get(ctx context.Context, key client.ObjectKey, into client.Obje
 		return err
 	}
 
-	if err == nil && o.rendersServers() {
+	_, isNamespace := into.(*corev1.Namespace) // grants select it by its labels
+	if err == nil && (isNamespace || o.rendersServers()) {
 		o.commit.edit(into)
 	}
 
