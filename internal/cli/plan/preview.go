@@ -230,6 +230,9 @@ func (p Planner) previewGarage(
 		r.Pools = nil
 	}
 
+	guard := p.guardEndpoints(ctx, cluster, r.Transport)
+	r.Transport = guard
 	clients, err := key.PreviewClients(ctx, p.Session, cluster)
-	return append(r.Preview(ctx, cluster, edited), clients...), err
+	steps := r.Preview(ctx, cluster, edited)
+	return slices.Concat(steps, guard.steps(), clients), err
 }
