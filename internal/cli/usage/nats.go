@@ -125,12 +125,17 @@ func (n *natsReader) queryAll(ctx context.Context) (complete []*natscluster.Nats
 	for _, connection := range catalog.All[natsv1beta1.NatsConnection](ctx, n.Catalog, lists.Unique(namespaces)...) {
 		key := client.ObjectKeyFromObject(connection)
 		if cluster := n.ClusterOf(ctx, connection); slices.Contains(reached, cluster) {
-			n.answered[key] = slices.Contains(complete, cluster)
+			n.answered[key] = slices.Contains(complete, cluster) && storesAllStreams(cluster)
 		} else if used[key] || (n.selects(key.Namespace) && isConnected(connection)) {
 			n.addConnection(ctx, connection, used[key])
 		}
 	}
 	return complete
+}
+
+// storesAllStreams is false if the cluster's clients can have streams on the servers of another NATS cluster.
+func storesAllStreams(cluster *natscluster.NatsCluster) bool {
+	return cluster.Spec.Gateway == nil && len(cluster.Spec.LeafRemotes) == 0
 }
 
 func isConnected(connection *natsv1beta1.NatsConnection) bool {
@@ -275,7 +280,7 @@ func (n *natsReader) add(key JetStreamUse, stream *storedStream) {
 	row.Bytes += stream.bytes
 }
 
-// addLastKnown counts the status of the resources whose servers did not answer.
+// addLastKnown counts the status of the resources whose servers did not answer, or were not queried.
 func (n *natsReader) addLastKnown(ctx context.Context) {
 	for _, declared := range n.resources {
 		key := catalog.ConnectionKey(declared)

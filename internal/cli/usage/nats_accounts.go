@@ -68,7 +68,12 @@ func (u *AccountUse) setLimits(tiers map[string]jsapi.Limits) {
 	}
 	u.Disk.Limit = sum(func(tier jsapi.Limits, replicas int64) int64 { return tier.MaxStorage * replicas })
 	u.Memory.Limit = sum(func(tier jsapi.Limits, replicas int64) int64 { return tier.MaxMemory * replicas })
-	u.Streams.Limit = sum(func(tier jsapi.Limits, _ int64) int64 { return cmp.Or(tier.MaxStreams, -1) })
+	u.Streams.Limit = sum(func(tier jsapi.Limits, _ int64) int64 {
+		if tier == (jsapi.Limits{}) { // servers also report a tier that the account lacks, if a consumer falls into it
+			return 0
+		}
+		return cmp.Or(tier.MaxStreams, -1)
+	})
 }
 
 // signedLimits returns the limits in an account's JWT by tier. They are empty if it has no JetStream.
