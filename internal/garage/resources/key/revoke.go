@@ -322,24 +322,22 @@ func (e editor) change(
 		return bucket, adminapi.IgnoreTooLarge(err)
 	}
 
-	isAmended := e.Buckets.Amend(e.Target, entry.BucketID, func(known adminapi.Bucket) adminapi.Bucket {
-		return withKeyOf(known, bucket, keyID)
-	})
-	if !isAmended {
+	// If the markers differ, the reply may be older than the observation. Put then keeps neither.
+	hasKnownMarkers := len(bucket.Markers) == 0 ||
+		slices.Equal(bucket.Markers, e.Buckets.Last(e.Target, entry.BucketID).Markers)
+	withKey := func(known adminapi.Bucket) adminapi.Bucket { return withKeyOf(known, bucket, keyID) }
+	if !hasKnownMarkers || !e.Buckets.Amend(e.Target, entry.BucketID, withKey) {
 		e.Buckets.Put(e.Target, entry.BucketID, managed.KeepVersion, bucket, started)
 	}
 	return bucket, nil
 }
 
-// withKeyOf returns the known bucket with what a reply says about one key, and with the reply's markers if it has any.
-// The replies about different keys can therefore be applied in any order.
+// withKeyOf returns the known bucket with what a reply says about one key. The replies about different keys can
+// therefore be applied in any order.
 func withKeyOf(known, reply adminapi.Bucket, keyID string) adminapi.Bucket {
 	isKey := func(key adminapi.BucketKey) bool { return key.ID == keyID }
 	known.Keys = append(slices.DeleteFunc(slices.Clone(known.Keys), isKey), lists.Filter(reply.Keys, isKey)...)
 	slices.SortFunc(known.Keys, func(a, b adminapi.BucketKey) int { return cmp.Compare(a.ID, b.ID) })
-	if len(reply.Markers) > 0 {
-		known.Markers = reply.Markers
-	}
 	return known
 }
 
