@@ -33,9 +33,11 @@ type Session struct {
 	object, saved client.Object
 	requeueAfter  time.Duration
 	waits         []wait.Wait
-	// progress is nil until long work has advanced in this reconcile, and turnEnd is when that work should pause.
+	// progress is nil until long work has advanced in this reconcile.
 	progress *Progress
-	turnEnd  time.Time
+	// turn is how long that work may run. turnEnd is when it should pause, and is zero until it has begun.
+	turn    time.Duration
+	turnEnd time.Time
 	// isOutOfTime is true if the deadline of Sync or Finalize has passed.
 	isOutOfTime bool
 }

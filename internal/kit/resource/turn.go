@@ -27,7 +27,8 @@ const (
 	turnPause = 100 * time.Millisecond
 )
 
-// Progress is the state of work that has many parts.
+// Progress is the state of work that has many parts. If the parts that remain of the same Work do not get fewer from
+// one reconcile to the next, the resource becomes Stalled.
 type Progress struct {
 	// Work is the start of a sentence, such as "Granting access". Unit is a plural, such as "buckets".
 	Work, Unit  string
@@ -39,7 +40,11 @@ type Progress struct {
 func (s *Session) Advance(progress Progress) { s.progress = &progress }
 
 // CheckTurn returns the result of Unfinished once long work has had its turn. Call it before each part of that work.
+// The turn begins with the first call, so that slow reads before the work do not use it up.
 func (s *Session) CheckTurn() error {
+	if s.turnEnd.IsZero() {
+		s.turnEnd = time.Now().Add(s.turn)
+	}
 	if s.progress == nil || time.Now().Before(s.turnEnd) {
 		return nil
 	}
@@ -54,23 +59,26 @@ func (s *Session) Unfinished() *Problem {
 
 	p := s.progress
 	position := fmt.Sprintf("%d of %d %s", p.Done, p.Total, p.Unit)
-	w := gateWork.Closedf("%s: %s are done.", p.Work, position).
-		Measuring(wait.Measure{Item: "the work", Position: position, Active: true})
+	w := gateWork.Closedf("%s: %s are done.", p.Work, position).Measuring(wait.Measure{
+		Item:     "the work",
+		Position: position,
+		Left:     []int64{int64(p.Total - p.Done)},
+		Attempt:  fmt.Sprint(p.Work, s.object.GetGeneration()),
+	})
 	w.Operation = wait.Operation{Name: wait.Reconcile, Done: p.Done, Total: p.Total}
 	return Blocked(w)
 }
 
 // run calls Sync or Finalize with a deadline that leaves time to report the result.
 func (s *Session) run(ctx context.Context, work func(context.Context) error) error {
+	s.turn = maxTurn
 	deadline, isLimited := ctx.Deadline()
 	if !isLimited {
-		s.turnEnd = time.Now().Add(maxTurn)
 		return work(ctx)
 	}
 
-	turn := min(maxTurn, time.Until(deadline)/turnsPerDeadline)
-	s.turnEnd = time.Now().Add(turn)
-	ctx, cancel := context.WithDeadline(ctx, deadline.Add(-turn))
+	s.turn = min(maxTurn, time.Until(deadline)/turnsPerDeadline)
+	ctx, cancel := context.WithDeadline(ctx, deadline.Add(-s.turn))
 	defer cancel()
 
 	err := work(ctx)
@@ -84,7 +92,7 @@ func (s *Session) timeoutProblem(err error) *Problem {
 	switch {
 	case !s.isOutOfTime || IgnoreProblem(err) == nil:
 		return nil
-	case s.progress != nil:
+	case s.progress != nil && s.progress.Done < s.progress.Total: // otherwise a later step has failed
 		return s.Unfinished()
 	case ReasonOf(err) != "":
 		return nil

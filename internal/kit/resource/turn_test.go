@@ -98,3 +98,59 @@ func TestWorkThatAdvancesForHoursNeverNeedsTheUser(t *testing.T) {
 		g.Expect(f.conditions()).To(gomega.Equal("Ready=True/Synced"))
 	})
 }
+
+func TestWorkThatRepeatsTheSamePartsNeedsTheUser(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := gomega.NewWithT(t)
+		f := newFixture(t)
+		work := func(ctx context.Context, s *resource.Session) error {
+			s.Advance(resource.Progress{Work: "Copying", Unit: "parts", Done: 3, Total: 9})
+			<-ctx.Done()
+			return ctx.Err()
+		}
+
+		for range 12 {
+			g.Expect(f.reconcileWithinAMinute(work)).Error().To(gomega.Succeed())
+			f.clock.Step(time.Minute)
+		}
+
+		g.Expect(f.conditions()).To(gomega.ContainSubstring("Stalled=True"))
+	})
+}
+
+func TestTimeoutAfterFinishedWorkIsAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := gomega.NewWithT(t)
+		f := newFixture(t)
+
+		_, err := f.reconcileWithinAMinute(func(ctx context.Context, s *resource.Session) error {
+			s.Advance(resource.Progress{Work: "Copying", Unit: "parts", Done: 9, Total: 9})
+			<-ctx.Done()
+			return ctx.Err()
+		})
+
+		g.Expect(err).To(gomega.MatchError(context.DeadlineExceeded))
+		g.Expect(f.conditions()).To(gomega.Equal("Ready=False/Failed"))
+	})
+}
+
+func TestSlowReadsDoNotUseUpTheTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := gomega.NewWithT(t)
+		f := newFixture(t)
+
+		_, err := f.reconcileWithinAMinute(func(_ context.Context, s *resource.Session) error {
+			<-time.After(15 * time.Second)
+			for done := range 5 {
+				if err := s.CheckTurn(); err != nil {
+					return err
+				}
+				<-time.After(time.Second)
+				s.Advance(resource.Progress{Work: "Copying", Unit: "parts", Done: done + 1, Total: 5})
+			}
+			return nil
+		})
+
+		g.Expect(f.conditions(), err).To(gomega.Equal("Ready=True/Synced"))
+	})
+}

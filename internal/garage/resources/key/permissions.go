@@ -52,7 +52,7 @@ func (s *syncer) grant(ctx context.Context) error {
 	check := func(id string) error { return s.checkBucket(ctx, id, s.declared.vouchers[id], readMarker) }
 
 	var unconfirmed error
-	err := s.addAll(ctx, missing, len(s.declared.access), check, func(id string, err error) error {
+	err := s.addAll(ctx, "Granting access", missing, len(s.declared.access), check, func(id string, err error) error {
 		switch {
 		case errors.Is(err, adminapi.ErrNoSuchBucket):
 			if slices.Contains(s.declared.required, id) {
@@ -121,10 +121,10 @@ func isRejected(err error) bool {
 // addAll gives the current key the missing part of its access to a total number of buckets, for one turn. check runs
 // before each bucket. If that or the request fails, triage returns nil to go on with the other buckets.
 func (s *syncer) addAll(
-	ctx context.Context, missing policy.Access, total int,
+	ctx context.Context, work string, missing policy.Access, total int,
 	check func(id string) error, triage func(id string, err error) error,
 ) (failed error) {
-	progress := resource.Progress{Work: "Granting access", Unit: "buckets", Done: total - len(missing), Total: total}
+	progress := resource.Progress{Work: work, Unit: "buckets", Done: total - len(missing), Total: total}
 	keyID := s.observed.ID
 	s.observed.Buckets = slices.Clip(s.observed.Buckets) // the cache may share them
 	calls := s.Grants()

@@ -62,7 +62,7 @@ func (s *syncer) inherit(ctx context.Context, previous adminapi.Key) error {
 	withdrawn := policy.AccessOf(returned.Grants.Journal(previous)...)
 	missing := inherited.Without(withdrawn)
 	needsNoCheck := func(string) error { return nil }
-	return s.addAll(ctx, missing, len(missing), needsNoCheck, func(_ string, err error) error {
+	return s.addAll(ctx, "Copying access", missing, len(missing), needsNoCheck, func(_ string, err error) error {
 		if isRejected(err) {
 			return nil
 		}
