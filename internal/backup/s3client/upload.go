@@ -173,7 +173,7 @@ func (u *Upload) sendParts(
 	group, ctx := errgroup.WithContext(ctx)
 	var parts []*types.CompletedPart
 	send := func(content *bytes.Buffer) {
-		part := &types.CompletedPart{PartNumber: new(int32(len(parts) + 1))} //nolint:gosec // a server refuses more parts
+		part := &types.CompletedPart{PartNumber: new(int32(len(parts) + 1))}
 		parts = append(parts, part)
 		group.Go(func() error {
 			sent, err := u.Client.UploadPart(ctx, &s3.UploadPartInput{

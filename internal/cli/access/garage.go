@@ -50,7 +50,8 @@ func ofBucket(ctx context.Context, c *catalog.Catalog, resource *v1beta1.GarageB
 	var bucket adminapi.Bucket
 	var keys []adminapi.Key
 	query := func(ctx context.Context, api *adminapi.Client) (err error) {
-		if bucket, err = api.GetBucket(ctx, resource.Status.BucketID); err != nil {
+		bucket, err = api.GetBucket(ctx, resource.Status.BucketID)
+		if err != nil {
 			return err
 		}
 		keys, err = api.ListKeys(ctx)

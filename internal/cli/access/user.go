@@ -186,7 +186,8 @@ func queryStreams(
 func allWithConsumers(ctx context.Context, api jsapi.Transport, listed []*jsapi.Info) (streams []stream, err error) {
 	streams = make([]stream, len(listed))
 	for i, info := range listed {
-		if streams[i], err = withConsumers(ctx, api, info); err != nil {
+		streams[i], err = withConsumers(ctx, api, info)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -119,7 +119,8 @@ func describeHidden(hidden []Object) string {
 	})
 
 	var counts []string
-	if unchanged := len(hidden) - foreign; withNotes > 0 {
+	unchanged := len(hidden) - foreign
+	if withNotes > 0 {
 		counts = append(counts, fmt.Sprintf("%d unchanged (%d with notes)", unchanged, withNotes))
 	} else if unchanged > 0 {
 		counts = append(counts, fmt.Sprintf("%d unchanged", unchanged))

@@ -82,7 +82,7 @@ func queryConsumer(ctx context.Context, c *catalog.Catalog, consumer managed.Res
 	return info, nil
 }
 
-func (b *Backlog) print(p *view.Printer) {
+func (b *Backlog) printRows(p *view.Printer) {
 	if b == nil {
 		return
 	}

@@ -159,7 +159,7 @@ func (o *Object) print(p *view.Printer) {
 	for _, fact := range o.Facts {
 		p.Field(view.Plain, fact.Name, fact.Value)
 	}
-	o.Backlog.print(p)
+	o.Backlog.printRows(p)
 	for _, origin := range o.Origins {
 		p.Field(view.Plain, "Replicates", origin)
 	}

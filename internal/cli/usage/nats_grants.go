@@ -86,7 +86,8 @@ func (r reader) countTenancies(ctx context.Context) map[tenancy]int64 {
 	}
 
 	for _, user := range catalog.All[natsauth.NatsUser](ctx, r.Catalog) {
-		if ref := user.Spec.AccountRef; user.Status.PublicKey != "" {
+		if user.Status.PublicKey != "" {
+			ref := user.Spec.AccountRef
 			account := keyOf(user.Namespace, ref.ObjectReference)
 			used[tenancy{namespace: user.Namespace, kind: string(ref.Kind), target: account}]++
 		}

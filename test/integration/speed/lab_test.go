@@ -133,7 +133,8 @@ func (l *lab) startController(program string, flags ...string) (stop func()) {
 	})
 	l.Cleanup(func() {
 		stop()
-		if text := output.String(); l.Failed() {
+		if l.Failed() {
+			text := output.String()
 			l.Logf("the log of %s ends with:\n%s", program, text[max(0, len(text)-4000):])
 		}
 	})

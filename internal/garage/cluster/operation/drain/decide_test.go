@@ -520,7 +520,7 @@ func TestLostRole(t *testing.T) {
 		editState(&d.w, 1, change)
 		d.expect(0, PhaseCancelling, "", gate)
 		if d.plan.Journal != nil {
-			t.Errorf("%s: journal opened despite the gate", gate)
+			t.Errorf("%s: journal opened despite the gate", gate.Name)
 		}
 	}
 

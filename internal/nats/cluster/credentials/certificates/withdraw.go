@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
@@ -40,12 +41,11 @@ func WithdrawClientCAs(
 			continue
 		}
 
-		next := render.WithClientCAs(server.ConfigMap, func(listener string, trusted []byte) []byte {
-			return withoutRemovedCAs(trusted, certs.ClientCAs[listener])
-		})
-		if next == nil && isRolloutBlocked {
-			next = render.WithFirstClientCAs(server.ConfigMap, usableCAs(certs, canReload))
+		var first map[string][]byte
+		if isRolloutBlocked {
+			first = usableCAs(certs, canReload)
 		}
+		next := withStricterCAs(server.ConfigMap, certs, first)
 		if next == nil && !reload.TrustsRemovedCAs(server, process) {
 			continue
 		}
@@ -72,6 +72,18 @@ func WithdrawClientCAs(
 		}
 	}
 	return pending
+}
+
+// withStricterCAs returns the ConfigMap without the CAs that the spec has removed, or else with the first CAs of its
+// listeners, if any are given. It returns nil if nothing changes.
+func withStricterCAs(config *corev1.ConfigMap, certs Result, first map[string][]byte) *corev1.ConfigMap {
+	next := render.WithClientCAs(config, func(listener string, trusted []byte) []byte {
+		return withoutRemovedCAs(trusted, certs.ClientCAs[listener])
+	})
+	if next == nil && first != nil {
+		return render.WithFirstClientCAs(config, first)
+	}
+	return next
 }
 
 // usableCAs returns the bundles by listener, except one that would lock out the controller. That of the client port has
