@@ -73,6 +73,7 @@ type reconciliation struct {
 	restarter      rollout.Actor         // prepareRollout
 	rollout        *rollout.Plan         // setRollout
 	recovery       *recovery.Plan        // recoverServers
+	caReload       reload.Plan           // withdrawClientCAs
 }
 
 func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliation {
@@ -401,7 +402,8 @@ func (r *reconciliation) renewCertificates(ctx context.Context, end outcome.Outc
 
 // withdrawClientCAs stands in for reloadServers if that has not run, or has left a server to the rollout.
 func (r *reconciliation) withdrawClientCAs(ctx context.Context, end outcome.Outcome) {
-	r.report.CAReload = certificates.WithdrawClientCAs(ctx, r.env, r.snap, r.certs, r.changes, r.isRolloutBlocked(end))
+	r.caReload = certificates.WithdrawClientCAs(ctx, r.env, r.snap, r.certs, r.changes, r.isRolloutBlocked(end))
+	r.report.CAReload = r.caReload
 }
 
 // narrowNetwork stands in for syncWorkloads if that has not applied the NetworkPolicy and the Services.
@@ -430,7 +432,7 @@ func (r *reconciliation) restartForCredentials(ctx context.Context, end outcome.
 
 	wanted := credentialrestart.Credentials{
 		AccountsRevision: r.accounts.Revision, Extended: r.accounts.Extended, Certificates: r.certs.Usable(),
-		UnwrittenCAs: slices.Sorted(maps.Keys(r.report.CAReload.Restarts())),
+		UnwrittenCAs: slices.Sorted(maps.Keys(r.caReload.Restarts())),
 	}
 	r.report.Credentials = credentialrestart.Run(ctx, r.env, r.snap, wanted)
 }
