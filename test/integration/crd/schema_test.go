@@ -217,6 +217,7 @@ var kinds = map[string]struct {
 		columns: []string{
 			`Ready .status.conditions[?(@.type=="Ready")].status`,
 			`Reason .status.conditions[?(@.type=="Ready")].reason`,
+			`Connected .status.conditions[?(@.type=="Connected")].status`,
 			"Public Key .status.publicKey (wide)",
 			"Age .metadata.creationTimestamp",
 		},
