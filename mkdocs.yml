@@ -153,7 +153,7 @@ nav:
       - reference/waits.md
       - reference/metrics.md
       - reference/destructive-actions.md
-      - reference/tests.md
+      - reference/tested.md
       - reference/design-differences.md
       - Sample manifests: repository/config/samples/index.md
   - About:
@@ -165,8 +165,6 @@ nav:
   - Development:
       - architecture.md
       - Contributing: repository/CONTRIBUTING.md
-      - design/garage-drain.md
-      - design/garage-false-alarms.md
-      - design/garage-server.md
-      - design/nats-false-alarms.md
+      - repository/test/README.md
+      - repository/test/e2e/chaos/README.md
       - Decision records: adr/index.md

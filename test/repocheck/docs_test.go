@@ -115,24 +115,26 @@ func anchors(page string) []string {
 	return all
 }
 
-var testName = regexp.MustCompile(`\b(Test[A-Z]\w+)(?:\]\(\.\./\.\./([^)]+)\))?`)
+var testName = regexp.MustCompile(`\b(Test[A-Z]\w+)(?:\]\(([^)]+)\))?`)
 
 func TestGuaranteesLinkToExistingTests(t *testing.T) {
-	cited := testName.FindAllStringSubmatch(read(t, "docs/reference/tests.md"), -1)
 	all := files(t)
-	if len(cited) == 0 {
-		t.Error("docs/reference/tests.md cites no tests")
-	}
-
-	for _, found := range cited {
-		test := found[1]
-		dir := found[2]
-		declares := func(name string) bool {
-			return path.Dir(name) == dir && strings.Contains(read(t, name), "\nfunc "+test+"(")
+	for _, page := range []string{"test/README.md", "test/e2e/chaos/README.md"} {
+		cited := testName.FindAllStringSubmatch(read(t, page), -1)
+		if len(cited) == 0 {
+			t.Errorf("%s cites no tests", page)
 		}
 
-		if !slices.ContainsFunc(all, declares) {
-			t.Errorf("docs/reference/tests.md cites %s, which is not declared in %q", test, dir)
+		for _, found := range cited {
+			test := found[1]
+			dir := path.Join(path.Dir(page), found[2])
+			declares := func(name string) bool {
+				return path.Dir(name) == dir && strings.Contains(read(t, name), "\nfunc "+test+"(")
+			}
+
+			if !slices.ContainsFunc(all, declares) {
+				t.Errorf("%s cites %s, which is not declared in %q", page, test, dir)
+			}
 		}
 	}
 }
@@ -148,7 +150,7 @@ func TestUserGuidesCiteNoTests(t *testing.T) {
 	guide := regexp.MustCompile(`^(README|SECURITY|docs/(getting-started|install|how-to|concepts|troubleshooting))`)
 	for _, name := range files(t) {
 		if guide.MatchString(name) && testName.MatchString(read(t, name)) {
-			t.Errorf("%s cites a test: move the citation to docs/reference/tests.md", name)
+			t.Errorf("%s cites a test: move the citation to test/README.md", name)
 		}
 	}
 }

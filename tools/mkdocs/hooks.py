@@ -18,7 +18,7 @@ DOCS = ROOT / "docs"
 MERMAID = "assets/mermaid.min.js"
 PUBLISHED = {".md", ".yaml", ".json"}
 # Search results from these directories would push the guides down.
-NOT_SEARCHED = ("adr/", "design/")
+NOT_SEARCHED = ("adr/", "repository/internal/", "repository/test/")
 # These have many short headings, each of which would outrank a guide.
 SEARCHED_LAST = ("reference/", "repository/", "architecture.md", "benchmarks.md")
 NUMBERED_ITEM = re.compile(r"^\d\. .*(\n+   .*)*", re.M)

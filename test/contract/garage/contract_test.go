@@ -22,7 +22,7 @@ type row struct {
 	name string
 	// calls lists the client methods that this row covers and must call.
 	calls string
-	// pitfalls lists the covered entries of docs/design/garage-server.md by number.
+	// pitfalls lists the covered entries of README.md by number.
 	pitfalls []int
 	// realOnly is true if the fake does not model the behaviour. Such rows come last in their group.
 	realOnly bool

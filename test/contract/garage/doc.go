@@ -1,4 +1,4 @@
 // Package garage runs the same contract tests against real Garage servers and package garagefake. They cover every
-// adminapi call, the testable pitfalls in docs/design/garage-server.md, and the behaviour that controller tests expect
+// adminapi call, the testable pitfalls in README.md, and the behaviour that controller tests expect
 // from the fake.
 package garage

@@ -66,7 +66,7 @@ func TestSearchFindsTheGuide(t *testing.T) {
 
 	t.Run("without decision records and design notes", func(t *testing.T) {
 		for _, page := range search(browser, t, "drain proof decision") {
-			if strings.HasPrefix(page, "adr/") || strings.HasPrefix(page, "design/") {
+			if strings.HasPrefix(page, "adr/") || strings.HasPrefix(page, "repository/internal/") {
 				t.Errorf("found %s, want no such page", page)
 			}
 		}

@@ -15,7 +15,8 @@
 // A read must return a state in the valid range: from the last write acknowledged before the read started, to the last
 // write sent before it ended.
 //
-// Garage can delete an object when a PUT that overwrites it fails in its last step (see docs/design/garage-server.md).
+// Garage can delete an object when a PUT that overwrites it fails in its last step
+// (see test/contract/garage/README.md).
 // That needs a single PUT of at least 3072 bytes whose whole body was sent. From such an attempt until a write is
 // acknowledged, a missing key is counted but is not a fault. Nor is a download that ends early, if the old object had
 // blocks. If no retry succeeds, that would hide another cause of losing that key, so the report counts the objects that

@@ -3,7 +3,7 @@
 // tests search random histories for one in which a source is destroyed while it holds needed data. Decisions come from
 // package drain. A simplified controller executes them, and package fault injects failures into its calls.
 //
-// The model follows Garage in these respects (see docs/design/garage-drain.md):
+// The model follows Garage in these respects (see internal/garage/cluster/operation/drain/README.md):
 //
 //   - Each node learns the layout by gossip and retires versions based on its own view of the trackers.
 //   - A node acknowledges a version once it has no writes in flight under an older one.

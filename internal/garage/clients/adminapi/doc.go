@@ -6,7 +6,7 @@
 // Each call sends one request, without retries, caching, redirects or proxies. The destructive operations PurgeBlocks
 // and clearResyncQueue are deliberately not implemented.
 //
-// The client handles these pitfalls from docs/design/garage-server.md:
+// The client handles these pitfalls from test/contract/garage/README.md:
 //
 //   - Every call fails with an *Error, whose MayHaveHappened method reports whether the cluster may have changed.
 //   - An optional field that is missing or null becomes an unknown fact, never zero. A missing required field makes the

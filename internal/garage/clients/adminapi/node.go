@@ -134,7 +134,7 @@ func readNull(o *object) struct{} {
 // Repair is a kind of repair.
 type Repair string
 
-// The supported repairs. See docs/design/garage-server.md.
+// The supported repairs. See test/contract/garage/README.md.
 const (
 	RepairTables           Repair = "tables"
 	RepairBlocks           Repair = "blocks"

@@ -84,7 +84,7 @@ type Plan struct {
 // Phase names a stage of a drain, as shown in status.storageDrain.step. Steps defines their order.
 type Phase string
 
-// The phases of a drain. docs/design/garage-drain.md explains each one.
+// The phases of a drain. README.md explains each one.
 const (
 	PhasePreflight             Phase = "Preflight"
 	PhaseRemovingRole          Phase = "RemovingRole"

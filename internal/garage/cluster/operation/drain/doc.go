@@ -1,6 +1,6 @@
 // Package drain removes a storage node from the Garage layout and verifies that every acknowledged write is readable
 // without it. That node is the source, and the remaining storage nodes are the destinations.
-// docs/design/garage-drain.md explains each phase and the data loss that it prevents.
+// README.md explains each phase and the data loss that it prevents.
 //
 // # Guarantees
 //
