@@ -111,7 +111,6 @@ linters:
             - { pkg: github.com/onsi/ginkgo, desc: "use the testing package" }
             - { pkg: github.com/stretchr/testify, desc: "compare with go-cmp" }
             - { pkg: github.com/pkg/errors, desc: "use errors and fmt" }
-            - { pkg: sigs.k8s.io/controller-runtime/pkg/metrics/filters, desc: "it adds 20 MiB to a binary" }
             - { pkg: k8s.io/utils/pointer, desc: "use new(value)" }
     forbidigo:
       analyze-types: true

@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/metrics/filters"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -126,7 +127,7 @@ func (o *Options) settings() (manager.Options, error) {
 			BindAddress:    o.MetricsAddress,
 			CertDir:        o.MetricsCertDir,
 			SecureServing:  true,
-			FilterProvider: newMetricsFilter,
+			FilterProvider: filters.WithAuthenticationAndAuthorization,
 		},
 		HealthProbeBindAddress: o.ProbeAddress,
 		Controller: config.Controller{

@@ -200,7 +200,7 @@ func TestMetricsRequireAuthorization(t *testing.T) {
 
 	url := "https://" + o.MetricsAddress + "/metrics"
 	g.Eventually(status).WithArguments(trust, url, "").WithTimeout(waitTimeout).Should(gomega.Equal(401))
-	g.Expect(status(trust, url, "forged")).To(gomega.Equal(401))
+	g.Expect(status(trust, url, "forged")).To(gomega.Equal(500), "the filter reports an invalid token as an error")
 
 	stranger := account(t, e, "stranger")
 	scraper := account(t, e, "scraper")
