@@ -35,6 +35,8 @@ func TestRolloutsOutlastAStoppedAPIServer(t *testing.T) {
 	messages := test.StartLoad(f.Create("nats.yaml"))
 	objects := f.StartLoad(f.Until(5*time.Minute, "ready", garageenv.Ready))
 	operators := f.operatorRestarts()
+	f.Must(messages.Mark(f.Context(), "outages"))
+	f.Must(objects.Mark(f.Context(), "outages"))
 
 	f.rollOutAround("frozen", 30*time.Second, syscall.SIGCONT)
 	f.Expect(f.operatorRestarts()).To(gomega.Equal(operators))
