@@ -126,7 +126,7 @@ func (l *drainFixture) permitMigration() {
 }
 
 func TestRefusedGrowthLeavesTheClusterAsItWas(t *testing.T) {
-	tier.Exhaustive(t)
+	tier.FullOnly(t)
 	t.Parallel()
 	l, _ := startOnFastClock(t, oneNode)
 	pods := l.podUIDs()
@@ -146,7 +146,7 @@ func TestRefusedGrowthLeavesTheClusterAsItWas(t *testing.T) {
 
 // The node's layout has a second version, as after a move to Holdfast. Garage never retires the first on a single node.
 func TestOneNodeGrowsToThreeInOneLayoutVersion(t *testing.T) {
-	tier.Exhaustive(t)
+	tier.FullOnly(t)
 	t.Parallel()
 	l, _ := startOnFastClock(t, oneNode)
 	blocks := len(l.replicaCounts())

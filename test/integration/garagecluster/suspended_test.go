@@ -170,6 +170,7 @@ func (c *shiftedClock) Now() time.Time { return time.Now().Add(time.Duration(c.o
 func (c *shiftedClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
 func TestSuspendedClusterIsScaledToZeroAndResumed(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := &drainFixture{fixture: startServers(t, kubelet.DefaultGarageFromEnv(t))}
 	clock := &shiftedClock{}

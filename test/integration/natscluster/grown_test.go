@@ -22,7 +22,7 @@ import (
 
 // A server's limit follows the volume that another tool has expanded, and the volumes that replace it are as large.
 func TestVolumeGrownByAnotherToolIsUsed(t *testing.T) {
-	tier.Exhaustive(t)
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	l.Expect(l.Client.Create(t.Context(), &storagev1.StorageClass{

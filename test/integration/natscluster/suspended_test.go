@@ -70,7 +70,7 @@ func (l *lab) untilSteadyWithoutAlarm() {
 }
 
 func TestSuspendedClusterIsScaledToZeroAndResumed(t *testing.T) {
-	tier.Exhaustive(t)
+	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()
@@ -197,7 +197,7 @@ func (l *lab) untilTokenRefused(server string) {
 }
 
 func TestSuspendedClusterWithoutSystemUserRestartsForCredentials(t *testing.T) {
-	tier.Exhaustive(t)
+	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()

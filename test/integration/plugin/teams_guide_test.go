@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 const guideTeam = "team-a"
@@ -76,6 +77,7 @@ func TestTeamsGuideWithJWTAccounts(t *testing.T) {
 }
 
 func TestTeamsGuideWithStaticAccounts(t *testing.T) {
+	tier.FullOnly(t)
 	g := startTeamsGuide(t, "JWT account")
 	g.CreateSecret("other", map[string]string{"password": "secret"})
 	g.cluster = g.startNATS(1,

@@ -190,6 +190,7 @@ func TestAccessAndUsageOfStaticAccounts(t *testing.T) {
 }
 
 func TestAccessAndUsageOfJWTAccounts(t *testing.T) {
+	tier.FullOnly(t)
 	f := newPlatform(t)
 	team := f.In(f.Env.Namespace(t))
 	n := &natsTeams{fixture: f, login: func(user string) nats.Option {
