@@ -135,7 +135,15 @@ func nameConflict(foreign []*ForeignError, owner metav1.OwnerReference) wait.Wai
 // IsRefusal reports whether authorization, validation or admission has rejected a request. Any other error leaves open
 // whether the request is acceptable.
 func IsRefusal(err error) bool {
-	return apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
+	isForbidden := apierrors.IsForbidden(err) && !isOwnerKindUnknown(err)
+	return isForbidden || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
+}
+
+// isOwnerKindUnknown reports whether the API server could not check an owner reference, because the owner's CRD is new.
+// The admission plugin OwnerReferencesPermissionEnforcement, which OpenShift enables, looks the kind up in a cache that
+// it renews every 30 seconds. Until then it answers Forbidden, whatever the operator's permissions are.
+func isOwnerKindUnknown(err error) bool {
+	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "cannot find RESTMapping for APIVersion")
 }
 
 // isInternalError reports whether the API server itself failed. An unreachable webhook has the same status code, but is
@@ -148,5 +156,5 @@ func isTransient(err error) bool {
 	stale := apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err)
 	timedOut := apierrors.IsTimeout(err) || apierrors.IsServerTimeout(err) || errors.Is(err, context.DeadlineExceeded)
 	unavailable := apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err) || isInternalError(err)
-	return stale || timedOut || unavailable || errors.Is(err, context.Canceled)
+	return stale || timedOut || unavailable || isOwnerKindUnknown(err) || errors.Is(err, context.Canceled)
 }

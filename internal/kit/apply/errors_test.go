@@ -103,3 +103,29 @@ func TestOnlyALastingOutageIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownOwnerKindIsReportedOnlyIfItLasts(t *testing.T) {
+	cause := errors.New("cannot set blockOwnerDeletion in this case because cannot find RESTMapping for APIVersion " +
+		`example.com/v1 Kind Thing: no matches for kind "Thing" in version "example.com/v1"`)
+	forbidden := apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "a", cause)
+	err := fmt.Errorf("creating Secret a: %w", forbidden)
+	var outages apply.Outages
+	start := time.Unix(0, 0)
+
+	out := apply.Classify(err, metav1.OwnerReference{}, 0)
+	first := out.With(outages.Report(types.NamespacedName{}, out, start))
+	later := out.With(outages.Report(types.NamespacedName{}, out, start.Add(time.Minute)))
+
+	if apply.IsRefusal(err) {
+		t.Error("IsRefusal() = true, want false")
+	}
+	if out.Kind() != outcome.KindFailed {
+		t.Errorf("outcome = %v, want a failure that is retried", out)
+	}
+	if got := wait.Describe(first.Waits...); got != "" {
+		t.Errorf("at first: waits = %q, want none", got)
+	}
+	if got := wait.Describe(later.Waits...); got != err.Error() {
+		t.Errorf("after a minute: waits = %q, want %q", got, err)
+	}
+}
