@@ -67,6 +67,21 @@ func TestMissingCondaClientNamesTheInstallCommand(t *testing.T) {
 	}
 }
 
+func TestHostWithoutCondaAndRustIsAdvisedToInstallMicromamba(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	t.Setenv("CARGO_HOME", t.TempDir())
+	tool, err := (&Box{}).resolve(GarageShortDelay)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	err = EnsureNeeds(t.Context(), io.Discard, tool.Needs...)
+
+	if err == nil || !strings.Contains(err.Error(), InstallMicromamba) {
+		t.Errorf("error = %v, want the command that installs micromamba", err)
+	}
+}
+
 func TestNATSServerFallsBackWithoutItsToolchain(t *testing.T) {
 	t.Setenv("GOPROXY", "off")
 	var warnings strings.Builder

@@ -248,6 +248,10 @@ func sourceKubernetes() Tool {
 	}
 }
 
+// withoutRust is the advice for a host that has neither a conda client nor Rust. The quicker way comes first.
+const withoutRust = "install micromamba, which provides a prebuilt Garage and Rust:\n  " + InstallMicromamba +
+	"\nTo compile every tool instead, as with HOLDFAST_PREBUILT=0, install Rust 1.91 or newer from https://rustup.rs"
+
 func garage(version string) Tool {
 	return Tool{
 		Name: GarageServer(version),
@@ -260,7 +264,7 @@ func garage(version string) Tool {
 			},
 		},
 		Needs: []Need{
-			{Command: "cargo", Hint: "install Rust 1.91 or newer with: curl -sSf https://sh.rustup.rs | sh"},
+			{Command: "cargo", Hint: withoutRust},
 			{Command: "gcc", Package: "gcc libc6-dev"},
 			{Command: "make", Package: "make"},
 		},
