@@ -81,7 +81,7 @@ func (l *localDisks) untilSingleReplicaStreamIsLost(server string) {
 	l.expectOrders()
 }
 
-// The Pods have no init container, as under an earlier controller.
+// The Pods have no init container, so nothing reports the ID of a disk.
 func TestEmptyDiskIsReportedWithoutADiskID(t *testing.T) {
 	l := pinVolumes(startDisksUnder(t, orderCount, "", controllerOptions{}))
 	holder := l.addSingleReplicaStream()

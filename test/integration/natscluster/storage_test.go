@@ -94,8 +94,8 @@ func TestDefaultStorageGrowsAndIsFoundAgain(t *testing.T) {
 	expectVolume()
 }
 
-// startOnEmptyDirs returns what an earlier release made of jetstream: {}, with a stream of one replica. The NatsCluster
-// is then recreated from that manifest, so it has no status either. No server may restart.
+// startOnEmptyDirs returns servers on emptyDirs, with a stream of one replica. The NatsCluster is then recreated with
+// jetstream: {} and without a status. No server may restart.
 func startOnEmptyDirs(t *testing.T) *lab {
 	t.Helper()
 	l := start(t)

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
-// TestRegressions replays minimal histories for bugs that the random search found.
+// TestRegressions replays minimal histories of edge cases, so that they do not depend on the random search.
 func TestRegressions(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/seqset"
 )
 
-// This file tells explained, suspected and proven differences apart. See docs/adr/0065-suspicion-warns.md.
+// This file tells explained, suspected and proven differences apart. See ADR 50.
 
 // A Tolerance is how much the replicas of a stream may differ. The zero value allows no difference.
 type Tolerance struct {

@@ -20,7 +20,7 @@ import (
 const (
 	// sharedDiskRatio is how many times a node's capacity a file system may hold before it counts as shared.
 	sharedDiskRatio = 2
-	// metadataPerEntry is the size of the database for each object or block, as measured in docs/how-to/sizing.md.
+	// metadataPerEntry is the size of the database for each object or block, as measured in docs/benchmarks.md.
 	metadataPerEntry = 1 << 10
 	defaultBlockSize = 1 << 20
 	contentsTimeout  = 10 * time.Second

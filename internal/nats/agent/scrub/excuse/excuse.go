@@ -1,6 +1,6 @@
 // Package excuse decides which of the messages that one replica stores another may lack. All its functions are pure.
 //
-// A setting excuses only the messages that it can have removed. See docs/adr/0065-suspicion-warns.md.
+// A setting excuses only the messages that it can have removed. See ADR 50.
 package excuse
 
 import (
