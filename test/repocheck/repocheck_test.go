@@ -201,15 +201,22 @@ func TestADRsAreNumberedAndComplete(t *testing.T) {
 		t.Fatalf("no records: %v", err)
 	}
 
-	for i, record := range records {
+	// Comments cite a record by its number, so merging two records leaves a gap.
+	numbered := map[string]string{}
+	for _, record := range records {
 		name := filepath.Base(record)
-		if want := fmt.Sprintf("%04d-", i+1); !strings.HasPrefix(name, want) {
-			t.Errorf("%s: want a name that starts with %s", name, want)
+		number, _, _ := strings.Cut(name, "-")
+		if other, isTaken := numbered[number]; isTaken {
+			t.Errorf("%s has the number of %s", name, other)
 		}
+		numbered[number] = name
 
 		text := read(t, "docs/adr/"+name)
+		if want := fmt.Sprintf("# %s. ", strings.TrimLeft(number, "0")); !strings.HasPrefix(text, want) {
+			t.Errorf("%s: want a title that starts with %q", name, want)
+		}
 		for _, part := range []string{
-			"# ", "\n## Context\n", "\n## Decision\n", "\n## Alternatives\n", "\n## Consequences\n",
+			"\n## Context\n", "\n## Decision\n", "\n## Alternatives\n", "\n## Consequences\n",
 		} {
 			if !strings.Contains(text, part) {
 				t.Errorf("%s has no part %q", name, strings.TrimSpace(part))
