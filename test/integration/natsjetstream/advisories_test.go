@@ -12,6 +12,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -74,7 +75,7 @@ func TestEditOfAConsumerIsNoticedWithoutAResync(t *testing.T) {
 
 			edited := f.consumer("s", "c").Config
 			edited.MaxDeliver = 1
-			f.ok(f.js.UpdateConsumer(t.Context(), "s", edited))
+			f.Must(realnats.UpdateConsumer(t.Context(), f.js, "s", edited))
 
 			f.awaitSoon(consumer, "Synced=False/DriftCorrected")
 			f.Expect(f.consumer("s", "c").Config.MaxDeliver).To(gomega.Equal(5))

@@ -34,6 +34,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
@@ -140,12 +141,25 @@ func (f *fixture) serve(size int, settings map[string]any, options ...nats.Optio
 			f.Must(server.Write(server.Config))
 		}
 		f.Must(server.Start())
-		f.Cleanup(func() { f.Must(server.Kill()) })
+		f.Cleanup(func() { f.stopServer(server) })
 		monitors = append(monitors, server.URL)
 	}
 
 	f.Eventually(func() bool { return realnats.Meshed(f.Context(), monitors...) }).Should(gomega.BeTrue())
+	for _, monitor := range monitors { // a server that still catches up with the meta group drops its replies
+		f.Eventually(monitorapi.Client{}.Healthz).WithArguments(f.Context(), monitor).Should(gomega.BeZero())
+	}
 	f.js = f.dial(options...)
+}
+
+// stopServer kills a server. After a failure, it shows the end of the server's log.
+func (f *fixture) stopServer(server *realnats.Server) {
+	f.Must(server.Kill())
+	if f.Failed() {
+		log, err := os.ReadFile(server.Log())
+		f.Must(err)
+		f.Logf("the log of %s ends with:\n%s", server.Name, log[max(0, len(log)-2000):])
+	}
 }
 
 func (f *fixture) dial(options ...nats.Option) jetstream.JetStream {

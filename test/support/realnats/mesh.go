@@ -63,19 +63,37 @@ const noPeers jetstream.ErrorCode = 10005
 // CreateStream creates a stream, and waits for up to a minute until new servers and accounts are ready for that.
 func CreateStream(
 	ctx context.Context, js jetstream.JetStream, config jetstream.StreamConfig,
-) (jetstream.Stream, error) {
+) (stream jetstream.Stream, err error) {
+	err = untilAnswered(ctx, func(ctx context.Context) error {
+		stream, err = js.CreateStream(ctx, config)
+		return err
+	})
+	return stream, err
+}
+
+// UpdateConsumer edits a consumer as an application must: a cluster drops the reply if its meta leader changes, or if
+// the consumer's server has to catch up.
+func UpdateConsumer(ctx context.Context, js jetstream.JetStream, stream string, config jetstream.ConsumerConfig) error {
+	return untilAnswered(ctx, func(ctx context.Context) error {
+		_, err := js.UpdateConsumer(ctx, stream, config)
+		return err
+	})
+}
+
+// untilAnswered repeats an idempotent request for up to a minute, while the servers are not ready for it.
+func untilAnswered(ctx context.Context, request func(context.Context) error) error {
 	within, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()
 	for {
 		attempt, cancel := context.WithTimeout(within, 5*time.Second)
-		stream, err := js.CreateStream(attempt, config)
+		err := request(attempt)
 		cancel()
 		if !isStarting(err) {
-			return stream, err
+			return err
 		}
 		select {
 		case <-within.Done():
-			return nil, err
+			return err
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
