@@ -21,8 +21,8 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	kitmetrics "github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 )
 
 const program = "nats-jetstream-controller"
@@ -62,7 +62,7 @@ func run(ctx context.Context, args []string) error {
 			Metrics:        kitmetrics.New(metrics.Registry, "nats_operator"),
 			Registry:       metrics.Registry,
 			LeaseNamespace: *leaseNamespace,
-			Transport:      jsapi.Over,
+			Transport:      jswire.Over,
 		}
 		return c.Setup(ctx, mgr, options.Controller())
 	})

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 )
 
 // Backup writes a stream to a run, unless the previous copy is the same, and returns the item with its totals. It
@@ -78,7 +79,7 @@ func (s *capture) run(ctx context.Context, of scope) (*repository.Item, error) {
 		if err == nil && s.before != nil {
 			err = s.attempt(ctx)
 		}
-		isDeleted = s.before == nil || hasCode(err, codeStreamNotFound)
+		isDeleted = s.before == nil || jswire.HasCode(err, jswire.CodeStreamNotFound)
 		if isDeleted {
 			return s.client.checkDeleted(ctx, of.stream)
 		}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 )
 
 const (
@@ -32,17 +33,6 @@ const (
 	maxPages = 100_000
 	// overlapFraction makes each page of a listing repeat a tenth of the previous one.
 	overlapFraction = 10
-)
-
-// Error codes of the JetStream API.
-const (
-	codeNoPeers        = 10005
-	codeNoMessage      = 10037
-	codeNotAssigned    = 10048
-	codeStreamNotFound = 10059
-	codeRestoreFailed  = 10062
-	codeStreamOffline  = 10118
-	codeNameInUse      = 10130
 )
 
 // A Client is a connection to one account.
@@ -90,62 +80,44 @@ func (c *Client) readsArchives() bool {
 	return err != nil || running.AtLeast(version.MajorMinor(2, 15)) // an unknown version counts as current
 }
 
-// An apiError is an error response of the JetStream API.
-type apiError struct {
-	Status      int    `json:"code"`
-	Code        int    `json:"err_code"`
-	Description string `json:"description"`
-}
+// A refusalError is an error reply in the server's own words.
+type refusalError struct{ reply *jswire.Error }
 
-func (e *apiError) Error() string { return e.Description }
+func (e refusalError) Error() string { return e.reply.Description }
+func (e refusalError) Unwrap() error { return e.reply }
 
 // HTTPStatusCode tells failure.Retry whether the error is permanent.
-func (e *apiError) HTTPStatusCode() int { return e.Status }
-
-func hasCode(err error, code int) bool {
-	refused, ok := errors.AsType[*apiError](err)
-	return ok && refused.Code == code
-}
+func (e refusalError) HTTPStatusCode() int { return e.reply.Status }
 
 // call makes one request of the JetStream API. The request and the response may be nil.
-func (c *Client) call(ctx context.Context, operation string, request, response any) (err error) {
-	var body []byte
-	if request != nil {
-		body, err = json.Marshal(request)
-		if err != nil {
-			return err
-		}
-	}
-	return c.request(ctx, c.prefix+operation, body, response, requestTimeout)
+func (c *Client) call(ctx context.Context, operation string, request, response any) error {
+	return c.request(ctx, c.prefix+operation, request, response, requestTimeout)
 }
 
-func (c *Client) request(ctx context.Context, subject string, body []byte, response any, timeout time.Duration) error {
+// request ignores the memory budget, because a backup must read a message of any size.
+func (c *Client) request(ctx context.Context, subject string, request, response any, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	reply, err := c.conn.RequestWithContext(ctx, subject, body)
-	if err != nil {
-		// A denied request only times out. The connection has the reason.
-		cause := cmp.Or(c.conn.LastError(), err)
-		if !errors.Is(cause, nats.ErrPermissionViolation) && !c.conn.IsClosed() {
-			cause = unansweredError{cause}
-		}
-		return failure.New(task.SourceFailed, "request to %s: %w", subject, cause)
-	}
-	if len(reply.Data) == 0 {
-		return nil
-	}
-
-	var status struct {
-		Error *apiError `json:"error"`
-	}
-	err = json.Unmarshal(reply.Data, &status)
-	if status.Error != nil {
-		err = status.Error
-	}
-	if err == nil && response != nil {
-		err = json.Unmarshal(reply.Data, response)
+	err := jswire.Transport(c.exchange).RequestWith(ctx, subject, request, response, json.Unmarshal)
+	if reply, isRefused := errors.AsType[*jswire.Error](err); isRefused {
+		err = refusalError{reply}
 	}
 	return failure.Wrap(task.SourceFailed, err)
+}
+
+// exchange is a jswire.Transport that marks the errors that a restarting server can cause.
+func (c *Client) exchange(ctx context.Context, subject string, body []byte) ([]byte, error) {
+	reply, err := c.conn.RequestWithContext(ctx, subject, body)
+	if err == nil {
+		return reply.Data, nil
+	}
+
+	// A denied request only times out. The connection has the reason.
+	cause := cmp.Or(c.conn.LastError(), err)
+	if !errors.Is(cause, nats.ErrPermissionViolation) && !c.conn.IsClosed() {
+		cause = unansweredError{cause}
+	}
+	return nil, failure.New(task.SourceFailed, "request to %s: %w", subject, cause)
 }
 
 // A description is a stream's configuration and state. It is also the content of backup.json.
@@ -183,7 +155,7 @@ func (c *Client) describe(ctx context.Context, stream string) (found *descriptio
 func (c *Client) describeOnce(ctx context.Context, stream string) (*description, error) {
 	var found description
 	err := c.call(ctx, "STREAM.INFO."+stream, nil, &found)
-	if hasCode(err, codeStreamNotFound) {
+	if jswire.HasCode(err, jswire.CodeStreamNotFound) {
 		return nil, nil
 	}
 	if err != nil {

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/nats-io/jsm.go/backup"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 )
 
 // fewestReplicas is what a stream gets in a cluster that is too small for it. Fewer would not survive a server's loss.
@@ -91,7 +93,7 @@ func (r *Restore) adapt(config object, err error) bool {
 	switch {
 	case strings.Contains(text, "not supported in non-clustered mode") && config["num_replicas"] != 1:
 		config["num_replicas"] = 1
-	case hasCode(err, codeNoPeers) && !isUnavailable(err) && config["placement"] != nil:
+	case jswire.HasCode(err, jswire.CodeNoPeers) && !isUnavailable(err) && config["placement"] != nil:
 		delete(config, "placement")
 	case strings.HasSuffix(text, "no suitable peers for placement") && config.number("num_replicas") > fewestReplicas:
 		// The server gives no further reason if the cluster is too small.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 )
 
 const (
@@ -27,8 +28,8 @@ func (e unansweredError) Unwrap() error { return e.error }
 // isUnavailable reports whether an error is one that a starting or restarting server causes.
 func isUnavailable(err error) bool {
 	_, isUnanswered := errors.AsType[unansweredError](err)
-	lacksPeer := hasCode(err, codeNoPeers) && strings.Contains(err.Error(), "peer offline")
-	return isUnanswered || lacksPeer || errors.Is(err, errNoLeader) || hasCode(err, codeStreamOffline) ||
+	lacksPeer := jswire.HasCode(err, jswire.CodeNoPeers) && strings.Contains(err.Error(), "peer offline")
+	return isUnanswered || lacksPeer || errors.Is(err, errNoLeader) || jswire.HasCode(err, jswire.CodeStreamOffline) ||
 		failure.Status(err) == http.StatusServiceUnavailable
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 )
 
 // Keys in the metadata of streams and consumers.
@@ -424,7 +425,7 @@ func (r *Restore) replace(ctx context.Context, a *archive, config object) (err e
 		changes := r.edits(a, config)
 		var restored target
 		restored, err = r.Client.send(ctx, a, config, changes, &r.expected)
-		if hasCode(err, codeNameInUse) {
+		if jswire.HasCode(err, jswire.CodeRestoreNameInUse) {
 			return errNameInUse
 		}
 		if err == nil {
@@ -483,7 +484,8 @@ func (r *Restore) deleteTarget(ctx context.Context) error {
 			slog.Info("Deleting the existing stream", "stream", r.Target.As, "messages", current.State.Msgs)
 		}
 		r.Client.begun.Store(r.Target.As, true)
-		if err := r.Client.call(ctx, "STREAM.DELETE."+r.Target.As, nil, nil); !hasCode(err, codeStreamNotFound) {
+		err = r.Client.call(ctx, "STREAM.DELETE."+r.Target.As, nil, nil)
+		if !jswire.HasCode(err, jswire.CodeStreamNotFound) {
 			return err
 		}
 		return nil

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 )
 
 const (
@@ -258,7 +259,7 @@ func (t *tail) get(ctx context.Context, request object) (*api.StoredMsg, error) 
 	}
 	err := failure.Retry(ctx, func() error { return t.client.call(ctx, "STREAM.MSG.GET."+t.stream, request, &response) })
 	isInSnapshot := response.Message != nil && response.Message.Sequence <= t.after
-	if isInSnapshot || hasCode(err, codeNoMessage) {
+	if isInSnapshot || jswire.HasCode(err, jswire.CodeMessageNotFound) {
 		return nil, nil
 	}
 	return response.Message, err

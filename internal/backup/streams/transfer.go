@@ -15,6 +15,8 @@ import (
 	"github.com/nats-io/jsm.go/backup"
 	natsarchive "github.com/nats-io/nats-server/v2/server/archive"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 )
 
 const (
@@ -116,7 +118,7 @@ func (c *Client) beginTransfer(ctx context.Context, request description) (string
 	}
 	name := request.Config.text("name")
 	err := patiently(ctx, func() error { return c.call(ctx, "STREAM.RESTORE."+name, request, &started) })
-	if err == nil || hasCode(err, codeNotAssigned) || hasCode(err, codeRestoreFailed) {
+	if err == nil || jswire.HasCode(err, jswire.CodeStreamAssignment, jswire.CodeRestoreFailed) {
 		c.begun.Store(name, true)
 	}
 	return started.Subject, err

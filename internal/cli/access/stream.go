@@ -8,6 +8,7 @@ import (
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
@@ -88,7 +89,7 @@ func queryStream(
 
 // withConsumers returns a stream with the deliver subjects of its durable consumers. Those of the others belong to the
 // clients that created them.
-func withConsumers(ctx context.Context, api jsapi.Transport, info *jsapi.Info) (stream, error) {
+func withConsumers(ctx context.Context, api jswire.Transport, info *jsapi.Info) (stream, error) {
 	found := streamOf(info.Name(), info.Config)
 	found.created = string(info.CreatedAt())
 	if info.State.Consumers == 0 {

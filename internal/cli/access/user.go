@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/accounts"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
@@ -183,7 +184,7 @@ func queryStreams(
 	return nil, failure
 }
 
-func allWithConsumers(ctx context.Context, api jsapi.Transport, listed []*jsapi.Info) (streams []stream, err error) {
+func allWithConsumers(ctx context.Context, api jswire.Transport, listed []*jsapi.Info) (streams []stream, err error) {
 	streams = make([]stream, len(listed))
 	for i, info := range listed {
 		streams[i], err = withConsumers(ctx, api, info)

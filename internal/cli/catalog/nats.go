@@ -19,9 +19,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/inventory"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 )
 
@@ -50,12 +51,12 @@ func ConnectionKey(r managed.Resource) client.ObjectKey {
 }
 
 // JetStream returns the JetStream API that a NatsConnection leads to.
-func (c *Catalog) JetStream(ctx context.Context, connection *natsv1beta1.NatsConnection) (jsapi.Transport, error) {
+func (c *Catalog) JetStream(ctx context.Context, connection *natsv1beta1.NatsConnection) (jswire.Transport, error) {
 	conn, err := c.pool.Get(ctx, connection)
 	if err != nil {
 		return nil, err
 	}
-	return jsapi.Over(conn).InDomain(connection.Spec.JetStreamDomain), nil
+	return jswire.Over(conn).InDomain(connection.Spec.JetStreamDomain), nil
 }
 
 // ClusterOf returns the NatsCluster whose Service a connection names. It returns nil if there is none, if the user may
@@ -127,11 +128,6 @@ func (c *Catalog) askForAccount(ctx context.Context, connection *natsv1beta1.Nat
 
 	ctx, cancel := latency.WithTimeout(ctx, userInfoTimeout)
 	defer cancel()
-	var reply struct {
-		Data struct {
-			Account string `json:"account"`
-		} `json:"data"`
-	}
-	_ = api.Request(ctx, "$SYS.REQ.USER.INFO", nil, &reply) // the account stays unknown
-	return reply.Data.Account
+	account, _ := inventory.AccountOfUser(ctx, api) // after an error, the account stays unknown
+	return account
 }

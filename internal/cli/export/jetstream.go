@@ -15,6 +15,7 @@ import (
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
@@ -40,7 +41,7 @@ func (e *Exporter) JetStream(ctx context.Context, name string) error {
 		return err
 	}
 
-	transport := jsapi.Over(conn).InDomain(connection.Spec.JetStreamDomain)
+	transport := jswire.Over(conn).InDomain(connection.Spec.JetStreamDomain)
 	return each(ctx, jsapi.Client{Transport: transport}, func(stream *jsapi.Info) error {
 		if strings.HasPrefix(stream.Name(), "$MQTT_") {
 			return nil // internal to the server

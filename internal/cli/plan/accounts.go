@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	authclaims "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/preflight"
@@ -180,7 +181,7 @@ func (p Planner) readStreams(
 		return nil, err
 	}
 
-	api := account.Over(forecast.Source{Live: jsapi.Over(conn).InDomain(connection.Spec.JetStreamDomain)})
+	api := account.Over(forecast.Source{Live: jswire.Over(conn).InDomain(connection.Spec.JetStreamDomain)})
 	var failures []error
 	missing, err := jsapi.Client{Transport: api}.ListAndFindMissing(ctx, func(name string, info *jsapi.Info) {
 		stream := authclaims.Stream{Name: name}

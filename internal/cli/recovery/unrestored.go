@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 )
 
@@ -195,7 +196,7 @@ func (l lookup) identifyStream(ctx context.Context, source client.ObjectKey, nam
 		return "", err
 	}
 
-	info, err := jsapi.Client{Transport: jsapi.Over(conn).InDomain(connection.Spec.JetStreamDomain)}.Get(ctx, name)
+	info, err := jsapi.Client{Transport: jswire.Over(conn).InDomain(connection.Spec.JetStreamDomain)}.Get(ctx, name)
 	if err != nil || info == nil {
 		return "", err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 )
@@ -80,7 +81,7 @@ func (r Releaser) reachesSameObject(
 }
 
 // across returns a Transport that sends requests through one connection, and receives the replies through another.
-func across(sender, receiver *nats.Conn) jsapi.Transport {
+func across(sender, receiver *nats.Conn) jswire.Transport {
 	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
 		ctx, cancel := latency.WithTimeout(ctx, probeTime)
 		defer cancel()

@@ -34,6 +34,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
@@ -156,7 +157,7 @@ func (r Releaser) Release(ctx context.Context, target Target) error {
 		return err
 	}
 
-	api := jsapi.Client{Transport: jsapi.Over(conn).InDomain(connection.Spec.JetStreamDomain), Stream: parent}
+	api := jsapi.Client{Transport: jswire.Over(conn).InDomain(connection.Spec.JetStreamDomain), Stream: parent}
 	before, err := readIfHarmless(ctx, api, name)
 	if err != nil {
 		return err

@@ -136,7 +136,7 @@ func (r reader) queryConnection(ctx context.Context, connection *natsv1beta1.Nat
 	if err != nil {
 		return nil, err
 	}
-	info, err := api.Account(ctx)
+	info, err := jsapi.Client{Transport: api}.Account(ctx)
 	if err != nil {
 		return nil, err
 	}

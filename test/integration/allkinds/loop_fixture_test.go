@@ -29,9 +29,9 @@ import (
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
 	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
@@ -224,13 +224,13 @@ func (f *loopFixture) RoundTrip(request *http.Request) (*http.Response, error) {
 
 var jetStreamWrite = regexp.MustCompile(`\.(CREATE|UPDATE|DELETE|MOVE|EVACUATE|STEPDOWN)\b`)
 
-func (f *loopFixture) jetStreamTransport(conn *nats.Conn) jsapi.Transport {
+func (f *loopFixture) jetStreamTransport(conn *nats.Conn) jswire.Transport {
 	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
 		// A balancer tests its permissions with a stream name that cannot exist.
 		if jetStreamWrite.MatchString(subject) && !strings.HasSuffix(subject, ".holdfast/probe") {
 			f.recordWrite(subject)
 		}
-		return jsapi.Over(conn)(ctx, subject, body)
+		return jswire.Over(conn)(ctx, subject, body)
 	}
 }
 

@@ -23,8 +23,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
@@ -106,7 +106,7 @@ func TestControllerReleasesResourcesOfADeletedNamespace(t *testing.T) {
 	setup := func(mgr ctrlmanager.Manager, o ctrl.Options) error {
 		registry := prometheus.NewRegistry()
 		return (&controller.Controller{
-			ResyncPeriod: time.Minute, Metrics: metrics.New(registry, "nats"), Registry: registry, Transport: jsapi.Over,
+			ResyncPeriod: time.Minute, Metrics: metrics.New(registry, "nats"), Registry: registry, Transport: jswire.Over,
 		}).Setup(t.Context(), mgr, o)
 	}
 

@@ -19,6 +19,7 @@ import (
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	jsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
 	jscontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
@@ -241,10 +242,10 @@ func expectBalancing(platform, team site) {
 	defer connection.Close()
 	team.Eventually(func(g gomega.Gomega) {
 		for _, stream := range []string{"PAYMENTS", "REQ_07", "REQ_08"} {
-			info, err := jsapi.Client{Transport: jsapi.Over(connection)}.Get(team.Context(), stream)
+			info, err := jsapi.Client{Transport: jswire.Over(connection)}.Get(team.Context(), stream)
 			g.Expect(err).NotTo(gomega.HaveOccurred())
 			if info.Cluster.Leader != "demo-0" {
-				_ = jsapi.Mover{Transport: jsapi.Over(connection)}.StepDown(team.Context(), stream, "", "demo-0")
+				_ = jsapi.Mover{Transport: jswire.Over(connection)}.StepDown(team.Context(), stream, "", "demo-0")
 			}
 			g.Expect(info.Cluster.Leader).To(gomega.Equal("demo-0"))
 		}

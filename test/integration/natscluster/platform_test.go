@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	jsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -206,11 +207,11 @@ func (s site) adoptAndBalance() {
 		s.edit(stream, func(o client.Object) { o.SetLabels(map[string]string{"busy": strconv.FormatBool(i < 3)}) })
 		// With three replicas each, the last two servers end up without a stream leader.
 		s.Eventually(func(g gomega.Gomega) {
-			info, err := jsapi.Client{Transport: jsapi.Over(connection)}.Get(s.Context(), name)
+			info, err := jsapi.Client{Transport: jswire.Over(connection)}.Get(s.Context(), name)
 			g.Expect(err).NotTo(gomega.HaveOccurred())
 			first := info.Cluster.Replicas[0].Name
 			if first < info.Cluster.Leader {
-				_ = jsapi.Mover{Transport: jsapi.Over(connection)}.StepDown(s.Context(), name, "", first)
+				_ = jsapi.Mover{Transport: jswire.Over(connection)}.StepDown(s.Context(), name, "", first)
 			}
 			g.Expect(info.Cluster.Leader != "" && info.Cluster.Leader < first).To(gomega.BeTrue())
 		}).WithPolling(time.Second).Should(gomega.Succeed())

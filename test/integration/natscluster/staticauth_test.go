@@ -25,6 +25,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
@@ -398,8 +399,8 @@ func (l *lab) expectBalancerReaches(account string) {
 	ctx, cancel := context.WithTimeout(l.Context(), time.Minute)
 	defer cancel()
 
-	err := jsapi.Mover{Transport: jsapi.Over(conn), Account: account, System: true}.StepDown(ctx, "ABSENT", "", "")
-	l.Expect(err).To(gomega.BeAssignableToTypeOf(&jsapi.Error{}), "the account's JetStream API must reply")
+	err := jsapi.Mover{Transport: jswire.Over(conn), Account: account, System: true}.StepDown(ctx, "ABSENT", "", "")
+	l.Expect(err).To(gomega.BeAssignableToTypeOf(&jswire.Error{}), "the account's JetStream API must reply")
 }
 
 // Every server of a cluster reloads a password, and the cluster scales down under a named system account.

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -141,7 +142,7 @@ func TestUnnoticedDamageOfALeaderRemovesNoReplica(t *testing.T) {
 
 	t.Log("With an intact leader, each change completes.")
 	for name := range damage {
-		f.Must(jsapi.Mover{Transport: jsapi.Over(f.js.Conn())}.StepDown(t.Context(), name, "", "east-0"))
+		f.Must(jsapi.Mover{Transport: jswire.Over(f.js.Conn())}.StepDown(t.Context(), name, "", "east-0"))
 	}
 	for name := range damage {
 		f.Eventually(f.located(f.js, name)).Should(gomega.MatchRegexp(`^west-\d messages=40`), name)

@@ -34,9 +34,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
@@ -189,9 +189,9 @@ func (f *fixture) run(user *rest.Config, intercept interceptor) (stop func()) {
 	c := &controller.Controller{
 		Registry: f.registry, LeaseNamespace: f.watched[0], OwnerID: f.ownerID,
 		ResyncPeriod: cmp.Or(f.period, resync), Metrics: metrics.New(f.registry, "nats_operator"),
-		Transport: func(conn *nats.Conn) jsapi.Transport {
+		Transport: func(conn *nats.Conn) jswire.Transport {
 			return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
-				return intercept(ctx, subject, func() ([]byte, error) { return jsapi.Over(conn)(ctx, subject, body) })
+				return intercept(ctx, subject, func() ([]byte, error) { return jswire.Over(conn)(ctx, subject, body) })
 			}
 		},
 	}

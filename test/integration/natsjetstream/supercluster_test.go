@@ -26,6 +26,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
@@ -182,7 +183,7 @@ func (f *supercluster) place(js jetstream.JetStream, name string, replicas int, 
 // located returns a function for Eventually that formats a stream's leader and message count, once it is not moving.
 func (f *supercluster) located(js jetstream.JetStream, name string) func() (string, error) {
 	return func() (string, error) {
-		info, err := jsapi.Client{Transport: jsapi.Over(js.Conn())}.Get(f.Context(), name)
+		info, err := jsapi.Client{Transport: jswire.Over(js.Conn())}.Get(f.Context(), name)
 		if info == nil || info.Cluster.Desired != nil {
 			return "", err
 		}
@@ -207,7 +208,7 @@ func (f *supercluster) pileLeaders(n int) {
 	f.Eventually(func() []string {
 		leaders := f.streamLeaders()
 		for _, name := range slices.Concat(leaders["east-1"], leaders["east-2"]) {
-			_ = jsapi.Mover{Transport: jsapi.Over(f.js.Conn())}.StepDown(f.Context(), name, "", "east-0")
+			_ = jsapi.Mover{Transport: jswire.Over(f.js.Conn())}.StepDown(f.Context(), name, "", "east-0")
 		}
 		return leaders["east-0"]
 	}).WithPolling(time.Second).Should(gomega.HaveLen(n))
@@ -222,7 +223,7 @@ func (f *supercluster) pileConsumerLeaders(name string) {
 		for info := range stream.ListConsumers(f.Context()).Info() {
 			leaders = append(leaders, info.Cluster.Leader)
 			if info.Cluster.Leader != "east-0" {
-				_ = jsapi.Mover{Transport: jsapi.Over(f.js.Conn())}.StepDown(f.Context(), name, info.Name, "east-0")
+				_ = jsapi.Mover{Transport: jswire.Over(f.js.Conn())}.StepDown(f.Context(), name, info.Name, "east-0")
 			}
 		}
 		return leaders

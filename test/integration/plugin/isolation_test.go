@@ -21,8 +21,8 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -106,7 +106,7 @@ func TestReadOnlySessionCannotChangeAStream(t *testing.T) {
 	defer pool.Close()
 	connection := &natsv1beta1.NatsConnection{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "demo"}}
 	connection.Spec.Servers = []string{"nats://" + f.kubelet.Addr("demo-0-0") + ":4222"}
-	send := jsapi.Over(must.Return(pool.Get(t.Context(), connection))(t))
+	send := jswire.Over(must.Return(pool.Get(t.Context(), connection))(t))
 
 	f.ok(send(t.Context(), "$JS.API.STREAM.INFO.ORDERS", nil))
 	_, err := send(t.Context(), "$JS.API.STREAM.DELETE.ORDERS", nil)

@@ -19,6 +19,7 @@ import (
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
@@ -60,7 +61,7 @@ func (f *fixture) createNACKObjects(js jetstream.JetStream) {
 	for _, object := range nackObjects {
 		var info jsapi.Info
 		f.Must(json.Unmarshal([]byte(object[1]), &info.Config))
-		api := jsapi.Client{Transport: jsapi.Over(js.Conn()), Stream: object[0]}
+		api := jsapi.Client{Transport: jswire.Over(js.Conn()), Stream: object[0]}
 		f.ok(api.Create(f.Context(), info.Name(), info.Config.With(config.Config{"name": info.Name()})))
 	}
 
@@ -78,7 +79,7 @@ func (f *fixture) createNACKObjects(js jetstream.JetStream) {
 func (f *fixture) serverObjects(js jetstream.JetStream) (all map[string]*jsapi.Info, marked int) {
 	all = map[string]*jsapi.Info{}
 	for _, stream := range []string{"", "PLAIN", "ORDERS"} {
-		api := jsapi.Client{Transport: jsapi.Over(js.Conn()), Stream: stream}
+		api := jsapi.Client{Transport: jswire.Over(js.Conn()), Stream: stream}
 		f.Must(api.List(f.Context(), func(name string, info *jsapi.Info) {
 			if info.Config.Owner().UID != "" {
 				marked++

@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
-	"strconv"
+
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
@@ -20,24 +21,15 @@ func (v Version) Compare(other Version) int {
 	return cmp.Or(cmp.Compare(v.Major, other.Major), cmp.Compare(v.Minor, other.Minor), cmp.Compare(v.Patch, other.Patch))
 }
 
-var numbers = regexp.MustCompile(`([0-9]+)\.([0-9]+)\.([0-9]+)`)
+// numbers finds the version behind the prefix of a build.
+var numbers = regexp.MustCompile(`[0-9]+\.[0-9]+\.[0-9]+`)
 
 // ParseVersion extracts the version from a string such as "v2.3.0", "cargo:2.3.0" or "git:v2.3.0-1-gabc". The result is
 // unknown if there is no three-part number. Callers must not treat an unknown version as an old one.
 func ParseVersion(text string) fact.Fact[Version] {
-	unknown := fact.Unknown[Version](fmt.Sprintf("%.40q has no version in it", text))
-	found := numbers.FindStringSubmatch(text)
-	if found == nil {
-		return unknown
+	found, err := version.ParseGeneric(numbers.FindString(text))
+	if err != nil {
+		return fact.Unknown[Version](fmt.Sprintf("%.40q has no version in it", text))
 	}
-
-	var v Version
-	for i, into := range []*int{&v.Major, &v.Minor, &v.Patch} {
-		var err error
-		*into, err = strconv.Atoi(found[i+1])
-		if err != nil {
-			return unknown
-		}
-	}
-	return fact.Known(v)
+	return fact.Known(Version{Major: int(found.Major()), Minor: int(found.Minor()), Patch: int(found.Patch())})
 }

@@ -10,8 +10,9 @@
 package scrub
 
 import (
-	"strings"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/seqset"
@@ -19,7 +20,10 @@ import (
 
 // KnowsFormat reports whether the format of this nats-server version was tested. Only then does a finding count as
 // damage, and only then may a block be written.
-func KnowsFormat(version string) bool { return strings.HasPrefix(version, "2.15.") }
+func KnowsFormat(serverVersion string) bool {
+	parsed, err := version.ParseGeneric(serverVersion)
+	return err == nil && parsed.Major() == 2 && parsed.Minor() == 15
+}
 
 // A StreamID identifies a stream on one server.
 type StreamID struct {

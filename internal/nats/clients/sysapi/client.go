@@ -24,6 +24,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/latency"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 )
 
@@ -169,15 +170,12 @@ func (c *Client) request(ctx context.Context, subject string, body map[string]an
 		return failed(err)
 	}
 
-	var refusal *struct {
-		Description string `json:"description"`
-	}
-
 	envelope, whole := reply.(monitorapi.Fields)
 	if !whole {
 		envelope = monitorapi.Fields{"data": reply}
 	}
 
+	var refusal *jswire.Error
 	envelope["error"] = &refusal
 	if err := monitorapi.Decode(ctx, data, len(answer.Data), envelope); err != nil {
 		return failed(fmt.Errorf("read the reply: %w", err))

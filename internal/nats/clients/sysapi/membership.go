@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/latency"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 )
 
@@ -41,14 +42,11 @@ const GlobalAccount = "$G"
 // MoveLeader makes a server the leader of a stream or, if consumer is set, of that consumer. It needs the account's
 // jetstream-stepdown export, or an anonymous connection for GlobalAccount.
 func (c *Client) MoveLeader(ctx context.Context, account, stream, consumer, to string) error {
-	subject := "$JS.API.STREAM.LEADER.STEPDOWN." + stream
-	if consumer != "" {
-		subject = "$JS.API.CONSUMER.LEADER.STEPDOWN." + stream + "." + consumer
+	if account == GlobalAccount {
+		account = ""
 	}
-	if account != GlobalAccount {
-		subject = "acc." + account + "." + subject
-	}
-	return c.request(ctx, subject, map[string]any{"placement": map[string]string{"preferred": to}}, "the leader", nil)
+	subject, body := jswire.StepDown(account, stream, consumer, to)
+	return c.request(ctx, subject, body, "the leader", nil)
 }
 
 func (c *Client) requestMeta(ctx context.Context, subject string, body map[string]any) error {

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
@@ -75,18 +75,10 @@ const (
 // startupOnly lists the keys that a server reads only at startup and that need neither a reload nor a restart.
 var startupOnly = []string{"resolver_preload"}
 
-func minor(version string) string {
-	parts := strings.SplitN(version, ".", 3)
-	if len(parts) < 2 {
-		return version
-	}
-	return parts[0] + "." + parts[1]
-}
-
 // CanReload reports whether the given server version can reload a change to path, a key at most two levels deep. Values
 // are decoded JSON with numbers as json.Number; nil means unset.
 func CanReload(version, path string, old, next any) bool {
-	allows, listed := allowed[minor(version)][path]
+	allows, listed := allowed[observe.Minor(version)][path]
 	return listed && allows(old, next)
 }
 

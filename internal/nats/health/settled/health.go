@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 )
 
@@ -62,7 +64,7 @@ func (h Health) RanOutOfSpace() bool {
 var refusal = regexp.MustCompile(`consumer assignment error: (.+) \((\d+)\)$`)
 
 // notAboutSettings has the error codes for a consumer that was withdrawn, or whose stream is missing.
-var notAboutSettings = []string{"10007", "10059", "10096"}
+var notAboutSettings = []jswire.Code{jswire.CodeNotAssigned, jswire.CodeStreamNotFound, jswire.CodeStreamInvalid}
 
 // A Refusal is a consumer that a server does not load, because of settings that the cluster has accepted. A server
 // checks more when it loads a consumer than when it updates one. It tries again only after a restart, or an update of
@@ -77,7 +79,8 @@ type Refusal struct {
 func (h Health) Refusals() (refusals []Refusal) {
 	for id, problem := range h.Groups {
 		match := refusal.FindStringSubmatch(problem)
-		if match != nil && !slices.Contains(notAboutSettings, match[2]) {
+		hasCode := func(code jswire.Code) bool { return fmt.Sprint(code) == match[2] }
+		if match != nil && !slices.ContainsFunc(notAboutSettings, hasCode) {
 			refusals = append(refusals, Refusal{Group: id, Reason: msgfmt.Truncate(match[1], maxProblemBytes)})
 		}
 	}

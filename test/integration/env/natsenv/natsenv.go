@@ -16,10 +16,10 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
 	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
@@ -82,7 +82,7 @@ func RunJetStream(
 	c.Registry = registry
 	c.Metrics = metrics.New(registry, "nats_operator")
 	if c.Transport == nil {
-		c.Transport = jsapi.Over
+		c.Transport = jswire.Over
 	}
 	return env.Run(tb, user, options, func(mgr ctrlmanager.Manager, workers controller.Options) error {
 		return c.Setup(tb.Context(), mgr, workers)

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/streamscan"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/grants"
 )
@@ -34,8 +34,8 @@ type Connector struct {
 	Client client.Client
 	Live   client.Reader
 	Pool   *connect.Pool
-	// Transport is jsapi.Over, or a wrapper around it.
-	Transport func(*nats.Conn) jsapi.Transport
+	// Transport is jswire.Over, or a wrapper around it.
+	Transport func(*nats.Conn) jswire.Transport
 	// Scanner is needed only by VerifyRemoval.
 	Scanner *streamscan.Scanner
 	// Dial makes Connect establish the connection, instead of relying on the NatsConnection's reconciler.
@@ -69,7 +69,7 @@ func (c Connector) Get(
 // can learn of a deleted resource before it learns of a withdrawn grant.
 func (c Connector) Connect(
 	ctx context.Context, from grants.Referrer, ref, stream natsv1beta1.ObjectReference,
-) (*nats.Conn, jsapi.Transport, error) {
+) (*nats.Conn, jswire.Transport, error) {
 	connection := &natsv1beta1.NatsConnection{}
 	if err := c.Get(ctx, from, ref, connection, gateConnection); err != nil {
 		return nil, nil, err

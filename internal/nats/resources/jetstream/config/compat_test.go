@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 )
@@ -35,10 +36,10 @@ func TestCheck(t *testing.T) {
 		"an error is not level 0":       {reply: `{"error":{"description":"no leader"}}`, desired: ttl, want: "no leader"},
 		"the request is not permitted":  {err: nats.ErrPermissionViolation, desired: ttl},
 	} {
-		transport := jsapi.Transport(func(context.Context, string, []byte) ([]byte, error) {
+		transport := jswire.Transport(func(context.Context, string, []byte) ([]byte, error) {
 			return []byte(tc.reply), tc.err
 		})
-		server := config.Server{Version: tc.version, Level: transport.Level}
+		server := config.Server{Version: tc.version, Level: jsapi.Client{Transport: transport}.Level}
 		err := server.Check(t.Context(), config.Spec{Fields: &v1beta1.StreamConfig{}}, tc.current, tc.desired)
 
 		if succeeded := err == nil; succeeded != (tc.want == "") {

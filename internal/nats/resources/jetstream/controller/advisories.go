@@ -12,8 +12,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/safeconn"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 )
 
 // The advisories that the controller subscribes to. The names of a stream, and of a consumer, follow.
@@ -237,7 +237,7 @@ func (s *session) watch(ctx context.Context) time.Time {
 
 	// The first request subscribes to all replies. It must come first, because an account can limit subscriptions.
 	s.accounts.get(ctx, s.conn, s.api.Transport, s.accountMaxAge())
-	if jsapi.IsInboxDenied(s.conn.LastError()) { // another refusal would replace the error that explains the timeouts
+	if jswire.IsInboxDenied(s.conn.LastError()) { // another refusal would replace the error that explains the timeouts
 		return noticed
 	}
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/lifecycle"
 )
@@ -60,7 +61,7 @@ func (s *session) deleteIfOwned(ctx context.Context, cause string) error {
 	}
 
 	err = s.api.Delete(ctx, s.Spec.ServerName())
-	if !jsapi.IsRefused(err) {
+	if !jswire.IsRefused(err) {
 		s.Events.Discard(s.Object, nil, cause, lost)
 	}
 	if err != nil {

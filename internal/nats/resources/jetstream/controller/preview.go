@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -22,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	kitresource "github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/forecast"
@@ -60,7 +62,7 @@ func Preview(
 	object = object.DeepCopyObject().(client.Object)
 	s := &session{
 		reconciler: &reconciler{
-			access:     access.Connector{Client: c, Live: c, Pool: pool, Transport: jsapi.Over, Dial: true},
+			access:     access.Connector{Client: c, Live: c, Pool: pool, Transport: jswire.Over, Dial: true},
 			kind:       managed.Kind{Name: object.GetObjectKind().GroupVersionKind().Kind},
 			workQueues: keymutex.NewHashed(1),
 		},
@@ -291,9 +293,9 @@ func (s *session) describeIneffective(ctx context.Context, current *jsapi.Info, 
 
 // markerCaution says what the ownership marker changes for clients. It names no object, so that a plan prints it once.
 func (s *session) markerCaution() preview.Step {
-	subject := "stream or bucket itself will get error 10058"
+	subject := fmt.Sprint("stream or bucket itself will get error ", jswire.CodeStreamExists)
 	if s.IsConsumer() {
-		subject = "consumer itself will get error 10148"
+		subject = fmt.Sprint("consumer itself will get error ", jswire.CodeConsumerExists)
 	}
 	return preview.Step{Action: preview.Caution, Reason: "An application that creates a managed " + subject +
 		", because of the ownership marker. To hand one back, use the plugin's release command."}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/quota"
 )
@@ -29,7 +30,7 @@ type accounts struct {
 
 // get returns the tiers of the account, or nil if they cannot be read. The result is at most maxAge old, unless the
 // account had no limits.
-func (a *accounts) get(ctx context.Context, conn *nats.Conn, api jsapi.Transport, maxAge time.Duration) []quota.Tier {
+func (a *accounts) get(ctx context.Context, conn *nats.Conn, api jswire.Transport, maxAge time.Duration) []quota.Tier {
 	load := sync.OnceValue(func() []quota.Tier {
 		tiers := readTiers(ctx, api)
 		if tiers != nil && !slices.ContainsFunc(tiers, quota.Tier.LimitsStorage) {
@@ -44,10 +45,10 @@ func (a *accounts) get(ctx context.Context, conn *nats.Conn, api jsapi.Transport
 	return read()
 }
 
-func readTiers(ctx context.Context, api jsapi.Transport) (tiers []quota.Tier) {
+func readTiers(ctx context.Context, api jswire.Transport) (tiers []quota.Tier) {
 	ctx, cancel := context.WithTimeout(ctx, accountTimeout)
 	defer cancel()
-	account, err := api.Account(ctx)
+	account, err := jsapi.Client{Transport: api}.Account(ctx)
 	if err != nil {
 		return nil
 	}

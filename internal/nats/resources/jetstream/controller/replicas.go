@@ -80,7 +80,8 @@ func (s *session) readSurroundings(ctx context.Context, desired config.Config) (
 
 	limited, cancel := context.WithTimeout(ctx, accountTimeout)
 	defer cancel()
-	around.Account, _ = s.api.Transport.Account(limited) // without it, the server refuses a missing tier
+	info, _ := s.api.Account(limited) // without it, the server refuses a missing tier
+	around.Account = info.Account
 
 	if origins := discard.Origins(desired); desired["mirror"] != nil && len(origins) > 0 {
 		if (config.Spec{Name: origins[0]}).CheckName() == nil { // otherwise the server rejects the stream

@@ -31,8 +31,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/access"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/mover"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/quota"
@@ -72,8 +72,8 @@ type Controller struct {
 	Registry prometheus.Registerer
 	// LeaseNamespace contains the Leases that allow one balancer at a time to move in each NATS cluster.
 	LeaseNamespace string
-	// Transport is jsapi.Over, or a wrapper around it.
-	Transport func(*nats.Conn) jsapi.Transport
+	// Transport is jswire.Over, or a wrapper around it.
+	Transport func(*nats.Conn) jswire.Transport
 	// Dialer, if set, resolves and dials the servers of the NatsConnections in a namespace.
 	Dialer func(namespace string) nats.CustomDialer
 

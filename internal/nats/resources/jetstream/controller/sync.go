@@ -237,7 +237,7 @@ func (s *session) nextStep(ctx context.Context, state lifecycle.State) (lifecycl
 	if err := s.checkLoads(ctx, current, next.Desired); err != nil {
 		return next, err
 	}
-	server := config.Server{Level: s.api.Transport.Level, Version: s.conn.ConnectedServerVersion()}
+	server := config.Server{Level: s.api.Level, Version: s.conn.ConnectedServerVersion()}
 	return next, server.Check(ctx, s.Spec, current, next.Desired)
 }
 

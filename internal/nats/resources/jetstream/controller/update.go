@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/discard"
@@ -53,7 +54,7 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 	}
 
 	info, err := s.send(ctx, current.Config, request)
-	if !jsapi.IsRefused(err) {
+	if !jswire.IsRefused(err) {
 		s.Events.Discard(s.Object, nil, next.Cause, next.Loss)
 	} else if next.OnlyMarks {
 		log.FromContext(ctx).Error(err, "Cannot update the ownership marker; the next check tries again")

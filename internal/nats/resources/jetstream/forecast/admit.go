@@ -8,32 +8,34 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 )
 
-func reply(code int, description string) *jsapi.Error {
-	return &jsapi.Error{Status: http.StatusBadRequest, Code: code, Description: description}
+func reply(code jswire.Code, description string) *jswire.Error {
+	return &jswire.Error{Status: http.StatusBadRequest, Code: code, Description: description}
 }
 
 // The replies of nats-server that depend on an account, its other objects or its servers.
 var (
-	errNoPeers          = reply(10005, "no suitable peers for placement")
-	errConsumerLimit    = reply(10026, "maximum consumers limit reached")
-	errStreamLimit      = reply(10027, "maximum number of streams reached")
-	errMemory           = reply(10028, "insufficient memory resources available")
-	errNotEnabled       = reply(10039, "JetStream not enabled for account")
-	errStorage          = reply(10047, "insufficient storage resources available")
-	errOnlyOneReplica   = reply(10052, "persistMode Async and the subject > need a stream with one replica")
-	errAboveAccount     = reply(10052, "maxConsumers exceeds the account's limit of consumers")
-	errOverlap          = reply(10065, "subjects overlap with an existing stream")
-	errNotClustered     = reply(10074, "replicas > 1 not supported in non-clustered mode")
-	errMaxBytesRequired = reply(10113, "account requires a stream config to have max bytes set")
-	errNoTier           = reply(10120, "no JetStream default or applicable tiered limit present")
-	errAckPending       = reply(10121, "consumer max ack pending exceeds system limit")
-	errStreamSize       = reply(10122, "stream max bytes exceeds account limit max stream bytes")
-	errMoreReplicas     = reply(10126, "consumer config replica count exceeds parent stream")
-	errOtherReplicas    = reply(10134, "consumer config replicas must match interest retention stream's replicas")
+	errNoPeers        = reply(jswire.CodeNoPeers, "no suitable peers for placement")
+	errConsumerLimit  = reply(jswire.CodeConsumerLimit, "maximum consumers limit reached")
+	errStreamLimit    = reply(jswire.CodeStreamLimit, "maximum number of streams reached")
+	errMemory         = reply(jswire.CodeMemoryExceeded, "insufficient memory resources available")
+	errStorage        = reply(jswire.CodeStorageExceeded, "insufficient storage resources available")
+	errOnlyOneReplica = reply(jswire.CodeInvalidConfig,
+		"persistMode Async and the subject > need a stream with one replica")
+	errAboveAccount     = reply(jswire.CodeInvalidConfig, "maxConsumers exceeds the account's limit of consumers")
+	errOverlap          = reply(jswire.CodeSubjectOverlap, "subjects overlap with an existing stream")
+	errNotClustered     = reply(jswire.CodeNotClustered, "replicas > 1 not supported in non-clustered mode")
+	errMaxBytesRequired = reply(jswire.CodeMaxBytesRequired, "account requires a stream config to have max bytes set")
+	errNoTier           = reply(jswire.CodeNoLimits, "no JetStream default or applicable tiered limit present")
+	errAckPending       = reply(jswire.CodeAckPendingLimit, "consumer max ack pending exceeds system limit")
+	errStreamSize       = reply(jswire.CodeStreamSizeLimit, "stream max bytes exceeds account limit max stream bytes")
+	errMoreReplicas     = reply(jswire.CodeReplicasExceedStream, "consumer config replica count exceeds parent stream")
+	errOtherReplicas    = reply(jswire.CodeReplicasMustMatch,
+		"consumer config replicas must match interest retention stream's replicas")
 )
 
 var errUnanswered = errors.New("some streams of the account do not answer, so their subjects and sizes are unknown")
@@ -96,7 +98,7 @@ func (v view) admitStream(ctx context.Context, current *jsapi.Info, desired conf
 		}
 	}
 
-	for _, check := range []func() *jsapi.Error{a.replicas, a.size, a.subjects, a.accountTotals, a.serverTotals} {
+	for _, check := range []func() *jswire.Error{a.replicas, a.size, a.subjects, a.accountTotals, a.serverTotals} {
 		if refused := check(); refused != nil {
 			return refusalError{reply: refused}
 		}
@@ -137,7 +139,7 @@ func byStorage[T any](stream config.Config, memory, file T) T {
 
 func (a admission) limits() jsapi.Limits { return a.account.UsageFor(replicasOf(a.stream)).Limits }
 
-func (a admission) replicas() *jsapi.Error {
+func (a admission) replicas() *jswire.Error {
 	count := replicasOf(a.stream)
 	allowsOnlyOne := a.stream.Text("persist_mode") == "async" || slices.Contains(a.stream.Texts("subjects"), ">")
 	switch {
@@ -153,7 +155,7 @@ func (a admission) replicas() *jsapi.Error {
 	return nil
 }
 
-func (a admission) size() *jsapi.Error {
+func (a admission) size() *jswire.Error {
 	limits := a.limits()
 	size := a.stream.Int("max_bytes")
 	switch {
@@ -170,7 +172,7 @@ func (a admission) size() *jsapi.Error {
 // exceeds compares a value with a limit that applies only if it is positive.
 func exceeds(value, limit int64) bool { return limit > 0 && value > limit }
 
-func (a admission) subjects() *jsapi.Error {
+func (a admission) subjects() *jswire.Error {
 	for _, subject := range a.stream.Texts("subjects") {
 		if slices.ContainsFunc(a.others, func(other config.Config) bool { return overlaps(other, subject) }) {
 			return errOverlap
@@ -179,7 +181,7 @@ func (a admission) subjects() *jsapi.Error {
 	return nil
 }
 
-func (a admission) accountTotals() *jsapi.Error {
+func (a admission) accountTotals() *jswire.Error {
 	hasTiers := a.account.HasTiers()
 	inTier := lists.Filter(a.others, func(other config.Config) bool {
 		return !hasTiers || replicasOf(other) == replicasOf(a.stream)
@@ -196,7 +198,7 @@ func (a admission) accountTotals() *jsapi.Error {
 }
 
 // serverTotals refuses only what cannot fit, however the replicas are placed and whatever other accounts reserve.
-func (a admission) serverTotals() *jsapi.Error {
+func (a admission) serverTotals() *jswire.Error {
 	size := a.stream.Int("max_bytes")
 	limit := byStorage(a.stream, a.servers.MaxMemory, a.servers.MaxFile)
 	if limit <= 0 || size <= 0 {
@@ -261,7 +263,7 @@ func (v view) putConsumer(ctx context.Context, stream, name string, in request) 
 	return v.store(stream, name, current, accepted), nil
 }
 
-func admitConsumer(parent *jsapi.Info, desired config.Config, isNew bool, account jsapi.Account) *jsapi.Error {
+func admitConsumer(parent *jsapi.Info, desired config.Config, isNew bool, account jsapi.Account) *jswire.Error {
 	own := desired.Int("num_replicas")
 	inherited := replicasOf(parent.Config)
 	replicas := inherited

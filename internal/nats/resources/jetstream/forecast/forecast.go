@@ -16,6 +16,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
@@ -34,7 +35,7 @@ type Servers struct {
 // A Source tells an Account about the present state.
 type Source struct {
 	// Live reaches the account. It is nil if the account does not exist yet.
-	Live jsapi.Transport
+	Live jswire.Transport
 	// Limits, if set, replaces the account's present limits.
 	Limits *jsapi.Account
 	// Servers is called only for a change of a stream.
@@ -44,30 +45,20 @@ type Source struct {
 // An Account is the planned state of one account. It is not safe for concurrent use.
 type Account struct {
 	// scratch reaches an empty standalone server.
-	scratch jsapi.Transport
+	scratch jswire.Transport
 	// inventories has the consumers of each stream, and the streams under "".
 	inventories map[string]*inventory
-	info        *accountInfo
+	info        *jsapi.AccountInfo
 	infoErr     error
 }
 
-// accountInfo is the reply to $JS.API.INFO.
-type accountInfo struct {
-	jsapi.Account
-
-	Error *jsapi.Error `json:"error,omitempty"`
-	API   struct {
-		Level int `json:"level"`
-	} `json:"api"`
-}
-
 // New returns an account without planned changes. scratch must reach an empty standalone server.
-func New(scratch jsapi.Transport) *Account {
+func New(scratch jswire.Transport) *Account {
 	return &Account{scratch: scratch, inventories: map[string]*inventory{}}
 }
 
 // Over returns the account's JetStream API.
-func (a *Account) Over(source Source) jsapi.Transport {
+func (a *Account) Over(source Source) jswire.Transport {
 	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
 		reply, err := view{Account: a, Source: source}.serve(ctx, subject, body)
 		if err != nil {
@@ -78,7 +69,7 @@ func (a *Account) Over(source Source) jsapi.Transport {
 }
 
 // A refusalError is the reply that the servers would give to a change.
-type refusalError struct{ reply *jsapi.Error }
+type refusalError struct{ reply error }
 
 func (e refusalError) Error() string { return e.reply.Error() }
 func (e refusalError) Unwrap() error { return e.reply }
@@ -139,21 +130,19 @@ func (v view) serve(ctx context.Context, subject string, body []byte) (any, erro
 }
 
 // readInfo returns the account's limits, and the API level of its servers.
-func (v view) readInfo(ctx context.Context) (accountInfo, error) {
-	var info accountInfo
+func (v view) readInfo(ctx context.Context) (jsapi.AccountInfo, error) {
+	var info jsapi.AccountInfo
 	info.API.Level = math.MaxInt32
 	info.Limits = jsapi.Limits{MaxMemory: -1, MaxStorage: -1}
 	if v.Live != nil {
 		live, err := v.readLiveInfo(ctx)
 		switch {
-		case err != nil:
-			return info, err
-		case live.Error == nil:
+		case err == nil:
 			info = *live
-		case live.Error.Code != errNotEnabled.Code:
-			return info, live.Error
+		case !jswire.HasCode(err, jswire.CodeNotEnabled):
+			return info, err
 		case v.Limits == nil:
-			return info, refusalError{reply: live.Error}
+			return info, refusalError{reply: err}
 		}
 	}
 
@@ -163,18 +152,17 @@ func (v view) readInfo(ctx context.Context) (accountInfo, error) {
 	return info, nil
 }
 
-func (v view) readLiveInfo(ctx context.Context) (*accountInfo, error) {
+func (v view) readLiveInfo(ctx context.Context) (*jsapi.AccountInfo, error) {
 	if v.info != nil || v.infoErr != nil {
 		return v.info, v.infoErr
 	}
 
-	info := &accountInfo{}
-	err := v.Live.Request(ctx, "$JS.API.INFO", nil, info)
+	info, err := jsapi.Client{Transport: v.Live}.Account(ctx)
 	if ctx.Err() == nil { // the next caller may have more time
-		v.info = info
+		v.info = &info
 		v.infoErr = err
 	}
-	return info, err
+	return &info, err
 }
 
 // explainSilence interprets the error of a read. An account without JetStream answers only $JS.API.INFO. The result is
@@ -184,8 +172,8 @@ func (v view) explainSilence(ctx context.Context, err error) error {
 		return err
 	}
 
-	live, unread := v.readLiveInfo(ctx)
-	if unread != nil || live.Error == nil {
+	_, infoErr := v.readLiveInfo(ctx)
+	if _, isReply := errors.AsType[*jswire.Error](infoErr); !isReply {
 		return err
 	}
 	_, err = v.readInfo(ctx)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/scratch"
@@ -22,7 +23,7 @@ func TestNewStreamMustFitTheServersAndTheTiers(t *testing.T) {
 		servers Servers
 		limits  *jsapi.Account
 		fields  string
-		want    *jsapi.Error
+		want    *jswire.Error
 	}{
 		"fits":                   {servers: three, fields: `"num_replicas": 3, "max_bytes": 40`},
 		"more than is left":      {servers: three, fields: `"num_replicas": 3, "max_bytes": 41`, want: errStorage},
@@ -49,7 +50,7 @@ func TestNewStreamMustFitTheServersAndTheTiers(t *testing.T) {
 
 		err := create("second", c.fields)
 
-		got, _ := errors.AsType[*jsapi.Error](err)
+		got, _ := errors.AsType[*jswire.Error](err)
 		if got != c.want || IsRefusal(err) != (err != nil) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 )
@@ -16,8 +17,12 @@ const directReads = 4
 
 // The replies to a read of something that does not exist.
 var (
-	errNoConsumer = &jsapi.Error{Status: http.StatusNotFound, Code: 10014, Description: "consumer not found"}
-	errNoStream   = &jsapi.Error{Status: http.StatusNotFound, Code: 10059, Description: "stream not found"}
+	errNoConsumer = &jswire.Error{
+		Status: http.StatusNotFound, Code: jswire.CodeConsumerNotFound, Description: "consumer not found",
+	}
+	errNoStream = &jswire.Error{
+		Status: http.StatusNotFound, Code: jswire.CodeStreamNotFound, Description: "stream not found",
+	}
 )
 
 // An inventory has the streams of an account, or the consumers of one stream.

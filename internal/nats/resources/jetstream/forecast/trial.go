@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
@@ -17,7 +18,7 @@ func forScratch(c config.Config) config.Config {
 
 // verdictOf converts the scratch server's reply to desired.
 func verdictOf(desired config.Config, info *jsapi.Info, err error) (config.Config, error) {
-	if refused, isReply := errors.AsType[*jsapi.Error](err); isReply {
+	if refused, isReply := errors.AsType[*jswire.Error](err); isReply {
 		return nil, refusalError{reply: refused}
 	}
 	if err != nil {
@@ -74,7 +75,7 @@ func (t *trial) copyConsumers(ctx context.Context, stream string) error {
 // unjudged returns the result of a trial whose present state could not be copied. A server that refuses what the real
 // ones have accepted is of another version, and cannot judge the change either.
 func unjudged(desired config.Config, err error) (config.Config, error) {
-	if _, isReply := errors.AsType[*jsapi.Error](err); isReply {
+	if _, isReply := errors.AsType[*jswire.Error](err); isReply {
 		return desired, nil
 	}
 	return nil, err

@@ -13,16 +13,16 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/placement"
 )
 
 // System observes all accounts through the system account.
 type System struct {
-	Send jsapi.Transport
+	Send jswire.Transport
 	// ServerID identifies the connected server.
 	ServerID string
 }

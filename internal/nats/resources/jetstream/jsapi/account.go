@@ -3,6 +3,8 @@ package jsapi
 import (
 	"context"
 	"fmt"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 )
 
 // Account has the limits and reservations of the connection's account.
@@ -45,28 +47,30 @@ func (a Account) UsageFor(replicas int64) Usage {
 	return a.Usage
 }
 
+// AccountInfo is the reply to $JS.API.INFO.
+type AccountInfo struct {
+	Account
+
+	API struct {
+		Level int `json:"level"`
+	} `json:"api"`
+}
+
 // Account reads the account's limits and reservations.
-func (t Transport) Account(ctx context.Context) (Account, error) {
-	var out struct {
-		Account
+func (c Client) Account(ctx context.Context) (info AccountInfo, err error) {
+	err = c.Transport.Request(ctx, "$JS.API.INFO", nil, &info)
+	return info, err
+}
 
-		Error *Error `json:"error"`
-	}
-
-	if err := t.Request(ctx, "$JS.API.INFO", nil, &out); err != nil {
-		return Account{}, err
-	}
-	if out.Error != nil {
-		return Account{}, out.Error
-	}
-	return out.Account, nil
+// Level returns the JetStream API level of the server that manages the account's streams. It is 0 before 2.11.
+func (c Client) Level(ctx context.Context) (int, error) {
+	info, err := c.Account(ctx)
+	return info.API.Level, err
 }
 
 // StreamsOn returns the first page of the streams whose subjects overlap with the given one.
 func (c Client) StreamsOn(ctx context.Context, subject string) ([]Info, error) {
-	page, err := c.Transport.call(ctx, "$JS.API.STREAM.LIST", map[string]string{"subject": subject})
-	if err != nil {
-		return nil, err
-	}
-	return page.Streams, nil
+	var page jswire.Page[Info]
+	err := c.Transport.Request(ctx, "$JS.API.STREAM.LIST", map[string]string{"subject": subject}, &page)
+	return page.Streams, err
 }

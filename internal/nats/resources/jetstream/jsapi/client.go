@@ -6,97 +6,17 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
-	"regexp"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/latency"
-	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 )
-
-const (
-	// requestTimeout exceeds the four seconds that a cluster waits for offline streams when it builds a list.
-	requestTimeout = 10 * time.Second
-	// maxListed bounds the paging of a list.
-	maxListed = 1 << 18
-)
-
-// A Transport sends one request and returns the payload of the reply.
-type Transport func(ctx context.Context, subject string, body []byte) ([]byte, error)
-
-// Over returns a Transport that uses conn and explains missing replies.
-func Over(conn *nats.Conn) Transport {
-	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
-		ctx, cancel := latency.WithTimeout(ctx, requestTimeout)
-		defer cancel()
-		reply, err := conn.RequestWithContext(ctx, subject, body)
-		switch {
-		case err == nil:
-			return reply.Data, nil
-		case errors.Is(err, nats.ErrNoResponders):
-			return nil, fmt.Errorf("JetStream is disabled or unavailable in this account: %w", err)
-		case errors.Is(err, nats.ErrMaxPayload):
-			return nil, fmt.Errorf("%w: it has %d bytes, and the limit is %d: %w", errNotSent, len(body), conn.MaxPayload(), err)
-		case isDenied(conn.LastError(), subject):
-			return nil, conn.LastError()
-		}
-		return nil, fmt.Errorf("no reply to %s: %w", subject, err)
-	}
-}
-
-// InDomain returns a Transport that sends JetStream API requests to a domain. It returns t if domain is empty.
-func (t Transport) InDomain(domain string) Transport {
-	if domain == "" {
-		return t
-	}
-
-	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
-		if rest, found := strings.CutPrefix(subject, "$JS.API."); found {
-			subject = "$JS." + domain + ".API." + rest
-		}
-		reply, err := t(ctx, subject, body)
-		if errors.Is(err, nats.ErrNoResponders) {
-			err = fmt.Errorf("JetStream domain %s is unknown, disconnected or disabled for this account: %w",
-				domain, nats.ErrNoResponders)
-		}
-		return reply, err
-	}
-}
-
-var readOnly = regexp.MustCompile(`^\$SYS\.|^\$JS\.API\.INFO$|^\$JS\.API\.(STREAM|CONSUMER)\.(INFO|LIST)(\.|$)`)
-
-// Guarded returns a Transport that sends a request that can change something only if allow returns nil.
-func (t Transport) Guarded(allow func(context.Context) error) Transport {
-	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
-		if !readOnly.MatchString(subject) {
-			if err := allow(ctx); err != nil {
-				return nil, fmt.Errorf("%w: %w", errNotSent, err)
-			}
-		}
-		return t(ctx, subject, body)
-	}
-}
-
-// isDenied reports whether err is a permission violation for subject or for the reply inbox.
-func isDenied(err error, subject string) bool {
-	return IsInboxDenied(err) || (errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), subject))
-}
-
-// IsInboxDenied reports whether a connection's last error means that it may not receive replies.
-func IsInboxDenied(err error) bool {
-	return errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), "_INBOX.")
-}
 
 // Info describes a stream or consumer.
 type Info struct {
@@ -145,7 +65,7 @@ type Origin struct {
 	Lag uint64 `json:"lag"`
 	// Active is the time since the last message or heartbeat. It is negative if there has been none.
 	Active time.Duration `json:"active"`
-	Error  *Error        `json:"error"`
+	Error  *jswire.Error `json:"error"`
 }
 
 // State describes the contents of a stream.
@@ -192,22 +112,9 @@ type Peer struct {
 	Active time.Duration `json:"active"`
 }
 
-// reply is the union of the replies that Client reads.
-type reply struct {
-	Info
-
-	Error     *Error `json:"error"`
-	Total     int    `json:"total"`
-	Limit     int    `json:"limit"`
-	Streams   []Info `json:"streams"`
-	Consumers []Info `json:"consumers"`
-	// Missing names the objects of a list whose leaders did not answer.
-	Missing []string `json:"missing"`
-}
-
 // A Client manages either the streams of an account or the consumers of one stream.
 type Client struct {
-	Transport Transport
+	Transport jswire.Transport
 	// Stream, if set, selects the consumers of that stream.
 	Stream string
 	// Received, if set, counts the bytes that ReadAll has received.
@@ -216,65 +123,18 @@ type Client struct {
 
 func (c Client) managesConsumers() bool { return c.Stream != "" }
 
-func (c Client) request(ctx context.Context, verb, name string, body any) (*reply, error) {
-	subject := "$JS.API.STREAM." + verb
+func (c Client) subject(verb string) string {
 	if c.managesConsumers() {
-		subject = "$JS.API.CONSUMER." + verb + "." + c.Stream
+		return "$JS.API.CONSUMER." + verb + "." + c.Stream
 	}
-	if name != "" {
-		subject += "." + name
-	}
-	return c.Transport.call(ctx, subject, body)
+	return "$JS.API.STREAM." + verb
 }
 
-// call sends a request to the JetStream API and returns an error reply as an *Error.
-func (t Transport) call(ctx context.Context, subject string, body any) (*reply, error) {
-	out := &reply{}
-	if err := t.Request(ctx, subject, body, out); err != nil {
-		return nil, err
-	}
-	if out.Error != nil {
-		return nil, out.Error
-	}
-	return out, nil
-}
-
-// Level returns the JetStream API level of the server that manages the account's streams. It is 0 before 2.11.
-func (t Transport) Level(ctx context.Context) (int, error) {
-	var out struct {
-		Error *Error `json:"error"`
-		API   struct {
-			Level int `json:"level"`
-		} `json:"api"`
-	}
-
-	if err := t.Request(ctx, "$JS.API.INFO", nil, &out); err != nil {
-		return 0, err
-	}
-	if out.Error != nil {
-		return 0, out.Error
-	}
-	return out.API.Level, nil
-}
-
-// Request sends body as JSON, unless it is nil, and decodes the reply into out.
-func (t Transport) Request(ctx context.Context, subject string, body, out any) (err error) {
-	var data []byte
-	if body != nil {
-		data, err = json.Marshal(body)
-		if err != nil {
-			return err
-		}
-	}
-
-	data, err = t(ctx, subject, data)
-	if err != nil {
-		return err
-	}
-	if err := memlimit.Unmarshal(ctx, data, out); err != nil {
-		return fmt.Errorf("decode the reply to %s: %w", subject, err)
-	}
-	return nil
+// request sends a request about one object. Some replies, such as that to a deletion, leave the result empty.
+func (c Client) request(ctx context.Context, verb, name string, body any) (*Info, error) {
+	out := &Info{}
+	err := c.Transport.Request(ctx, c.subject(verb)+"."+name, body, out)
+	return out, err
 }
 
 func (c Client) requestInfo(ctx context.Context, verb, name string, body any) (*Info, error) {
@@ -285,13 +145,13 @@ func (c Client) requestInfo(ctx context.Context, verb, name string, body any) (*
 	if len(out.Config) == 0 {
 		return nil, errors.New("the server's reply contains no configuration")
 	}
-	return &out.Info, nil
+	return out, nil
 }
 
 // Get returns an object, or nil if the server replies that it does not exist. A consumer's missing stream is an error.
 func (c Client) Get(ctx context.Context, name string) (*Info, error) {
 	info, err := c.requestInfo(ctx, "INFO", name, nil)
-	if hasCode(err, codeConsumerNotFound) || (!c.managesConsumers() && IsStreamNotFound(err)) {
+	if jswire.HasCode(err, jswire.CodeConsumerNotFound) || (!c.managesConsumers() && IsStreamNotFound(err)) {
 		return nil, nil
 	}
 	return info, err
@@ -312,22 +172,7 @@ func (c Client) List(ctx context.Context, visit func(name string, info *Info)) e
 func (c Client) ListAndFindMissing(
 	ctx context.Context, visit func(name string, info *Info),
 ) (missing []string, err error) {
-	for offset := 0; offset < maxListed; {
-		page, err := c.request(ctx, "LIST", "", map[string]int{"offset": offset})
-		if err != nil {
-			return nil, err
-		}
-
-		for _, info := range slices.Concat(page.Streams, page.Consumers) {
-			visit(info.Name(), &info)
-		}
-		missing = append(missing, page.Missing...)
-		offset += page.Limit
-		if page.Limit <= 0 || offset >= page.Total {
-			break
-		}
-	}
-	return missing, nil
+	return jswire.List(ctx, c.Transport, c.subject("LIST"), func(info Info) { visit(info.Name(), &info) })
 }
 
 // Create creates an object. It fails if one exists with a different configuration.
@@ -380,7 +225,7 @@ func (c Client) putConsumer(ctx context.Context, action, name string, desired co
 func (c Client) ValidateConsumer(ctx context.Context, desired config.Config) error {
 	name := "validate-" + rand.Text()
 	_, err := c.putConsumer(ctx, "update", name, desired.With(config.Config{"name": name, "durable_name": name}))
-	if !hasCode(err, codeNoConsumerToUpdate) {
+	if !jswire.HasCode(err, jswire.CodeNoConsumerToUpdate) {
 		return err
 	}
 
@@ -403,7 +248,7 @@ func (c Client) ValidateConsumer(ctx context.Context, desired config.Config) err
 // Delete deletes an object. It succeeds if the object does not exist.
 func (c Client) Delete(ctx context.Context, name string) error {
 	_, err := c.request(ctx, "DELETE", name, nil)
-	if hasCode(err, codeStreamNotFound, codeConsumerNotFound) {
+	if jswire.HasCode(err, jswire.CodeStreamNotFound, jswire.CodeConsumerNotFound) {
 		return nil
 	}
 	return err
@@ -413,7 +258,6 @@ func (c Client) Delete(ctx context.Context, name string) error {
 // number, so isComplete can be false. It is also false without a leader.
 func (c Client) StoredSubjects(ctx context.Context, filter string) (subjects []string, isComplete bool, err error) {
 	var out struct {
-		Error   *Error  `json:"error"`
 		Total   int     `json:"total"`
 		Cluster Cluster `json:"cluster"`
 		State   struct {
@@ -424,9 +268,6 @@ func (c Client) StoredSubjects(ctx context.Context, filter string) (subjects []s
 	request := map[string]string{"subjects_filter": filter}
 	if err := c.Transport.Request(ctx, "$JS.API.STREAM.INFO."+c.Stream, request, &out); err != nil {
 		return nil, false, err
-	}
-	if out.Error != nil {
-		return nil, false, out.Error
 	}
 
 	isAuthoritative := (&Info{Cluster: out.Cluster}).IsAuthoritative()

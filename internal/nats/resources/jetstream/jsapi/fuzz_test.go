@@ -32,7 +32,7 @@ func FuzzReplies(f *testing.F) {
 		if info, _ := c.Get(t.Context(), "a"); info != nil {
 			read("a", info)
 		}
-		_, _ = c.Transport.Level(t.Context())
+		_, _ = c.Level(t.Context())
 		_ = c.List(t.Context(), read)
 	})
 }

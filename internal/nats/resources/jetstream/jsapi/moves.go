@@ -2,14 +2,13 @@ package jsapi
 
 import (
 	"context"
-	"errors"
 
-	"github.com/nats-io/nats.go"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 )
 
 // A Mover moves the leaders and replicas of one account.
 type Mover struct {
-	Transport Transport
+	Transport jswire.Transport
 	Account   string
 	// System is true if Transport uses the system account, which reaches leaders through the jetstream-stepdown export.
 	System bool
@@ -17,15 +16,12 @@ type Mover struct {
 
 // StepDown requests that the server to becomes the leader of a stream or, if consumer is set, of that consumer.
 func (m Mover) StepDown(ctx context.Context, stream, consumer, to string) error {
-	subject := "$JS.API.STREAM.LEADER.STEPDOWN." + stream
-	if consumer != "" {
-		subject = "$JS.API.CONSUMER.LEADER.STEPDOWN." + stream + "." + consumer
-	}
+	account := ""
 	if m.System {
-		subject = "acc." + m.Account + "." + subject
+		account = m.Account
 	}
-	_, err := m.Transport.call(ctx, subject, map[string]any{"placement": map[string]string{"preferred": to}})
-	return err
+	subject, body := jswire.StepDown(account, stream, consumer, to)
+	return m.Transport.Request(ctx, subject, body, &Info{})
 }
 
 // CanStepDown reports whether StepDown reaches the account. It probes with a name that no stream can have.
@@ -39,7 +35,7 @@ func (m Mover) CanStepDown(ctx context.Context) bool {
 // replicas to another cluster, if no other server of this one is eligible. That cluster's servers must have the tags.
 func (m Mover) MoveReplica(ctx context.Context, stream, server, cluster string, tags []string) (string, error) {
 	if !m.System {
-		_, err := m.Transport.call(ctx, "$JS.API.STREAM.PEER.EVACUATE."+stream, map[string]string{"peer": server})
+		err := m.Transport.Request(ctx, "$JS.API.STREAM.PEER.EVACUATE."+stream, map[string]string{"peer": server}, &Info{})
 		return cluster, err
 	}
 	out, err := m.request(ctx, "MOVE", stream, map[string]any{"server": server, "cluster": cluster, "tags": tags})
@@ -61,19 +57,13 @@ func (m Mover) MoveToTags(ctx context.Context, stream string, tags []string) err
 // Cancel returns a moving stream to its original servers, and reports whether it was moving.
 func (m Mover) Cancel(ctx context.Context, stream string) (bool, error) {
 	_, err := m.request(ctx, "CANCEL_MOVE", stream, nil)
-	if hasCode(err, codeNoMoveToCancel, codeStreamNotFound) {
+	if jswire.HasCode(err, jswire.CodeNoMoveToCancel, jswire.CodeStreamNotFound) {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-func (m Mover) request(ctx context.Context, verb, stream string, body any) (*reply, error) {
-	return m.Transport.call(ctx, "$JS.API.ACCOUNT.STREAM."+verb+"."+m.Account+"."+stream, body)
-}
-
-// IsRefused reports whether a request certainly had no effect. After any other error, the outcome is unknown.
-func IsRefused(err error) bool {
-	_, replied := errors.AsType[*Error](err)
-	return replied || errors.Is(err, errNotSent) ||
-		errors.Is(err, nats.ErrNoResponders) || errors.Is(err, nats.ErrPermissionViolation)
+func (m Mover) request(ctx context.Context, verb, stream string, body any) (out Info, err error) {
+	err = m.Transport.Request(ctx, "$JS.API.ACCOUNT.STREAM."+verb+"."+m.Account+"."+stream, body, &out)
+	return out, err
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/klauspost/compress/s2"
 	"github.com/nats-io/nats-server/v2/server/archive"
@@ -28,7 +29,7 @@ const (
 	maxPendingBytes  = 2 * windowSize
 	maxPendingChunks = maxPendingBytes / chunkSize
 	// chunkTimeout bounds the wait for the next part of a snapshot.
-	chunkTimeout = 3 * requestTimeout
+	chunkTimeout = 30 * time.Second
 )
 
 // The values of the Status header with which a server ends a snapshot.
@@ -100,7 +101,7 @@ func (c Client) ReadAll(ctx context.Context, conn *nats.Conn, name, leader strin
 	if err := seen.check(before.State, after.State); err != nil {
 		return err
 	}
-	return checkDropped(before.State, after.Info)
+	return checkDropped(before.State, *after)
 }
 
 // checkDropped looks for the damaged blocks that a server drops without an error. It lists only some of them as lost.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/support/must"
@@ -28,7 +29,7 @@ func TestNewStreamGetsOneReplicaOnlyWhereThreeAreImpossible(t *testing.T) {
 		return Surroundings{Origin: &jsapi.Info{Config: subjects, State: jsapi.State{FirstSeq: first}}}
 	}
 	noPeers := func(reasons string) error {
-		return &jsapi.Error{Code: 10005, Description: "no suitable peers for placement" + reasons}
+		return &jswire.Error{Code: jswire.CodeNoPeers, Description: "no suitable peers for placement" + reasons}
 	}
 	const (
 		tagged    = `{"placement": {"tags": ["ssd"]}}`
@@ -51,7 +52,7 @@ func TestNewStreamGetsOneReplicaOnlyWhereThreeAreImpossible(t *testing.T) {
 		"both tiers":             {stream: "{}", around: tiers("R1", "R3"), want: 3},
 		"tiers for five":         {stream: "{}", around: tiers("R1", "R5"), want: 3},
 		"small foreign cluster":  {stream: "{}", refusal: noPeers(""), want: 1},
-		"standalone in a domain": {stream: "{}", refusal: &jsapi.Error{Code: 10074}, want: 1},
+		"standalone in a domain": {stream: "{}", refusal: &jswire.Error{Code: jswire.CodeNotClustered}, want: 1},
 		"third server starts":    {stream: "{}", around: Surroundings{Members: 3}, refusal: noPeers(""), want: 3},
 		"server offline":         {stream: "{}", refusal: noPeers(", peer offline"), want: 3},
 		"server full":            {stream: "{}", refusal: noPeers(", insufficient storage"), want: 3},

@@ -16,10 +16,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/inventory"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/placement"
 )
 
@@ -244,7 +244,7 @@ func (b *balancer) start(ctx context.Context, move v1beta1.Move) error {
 	}
 
 	err := b.request(ctx, move)
-	if jsapi.IsRefused(err) || errors.Is(err, errLeftCluster) {
+	if jswire.IsRefused(err) || errors.Is(err, errLeftCluster) {
 		b.skip(move, err)
 		delete(b.exports, move.Account)
 		b.status.Pending = nil

@@ -18,10 +18,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/inventory"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/placement"
 )
 
@@ -238,7 +238,7 @@ func (e *evacuation) request(ctx context.Context, streams []placement.ID) error 
 		case err == nil:
 			delete(e.refused, id)
 			started = append(started, id)
-		case jsapi.IsRefused(err):
+		case jswire.IsRefused(err):
 			e.refuse(id, err, evacuationBackoff)
 			e.self.Status.Requested = slices.DeleteFunc(e.self.Status.Requested, func(r v1beta1.RequestedMove) bool {
 				return r.Account == id.Account && r.Stream == id.Stream

@@ -35,6 +35,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/inventory"
@@ -208,7 +209,7 @@ type pass struct {
 	object client.Object
 	// conn and send are set by connect.
 	conn *nats.Conn
-	send jsapi.Transport
+	send jswire.Transport
 	// resources has the cached owners of streams, and is set by resolveOwners.
 	resources map[v1beta1.PinnedObject]managed.Resource
 	// clusters is set by markDamage.

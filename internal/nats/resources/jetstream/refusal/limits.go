@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 )
@@ -41,8 +42,8 @@ func formatBytes(bytes int64) string { return resource.NewQuantity(bytes, resour
 func raise(field string) string { return "raise the account's JetStream limit " + field }
 
 // storage explains an error that a server returns both for the account's limit and for its own.
-func (r Request) storage(ctx context.Context, _ *jsapi.Error) (cause, advice string) {
-	account, err := r.API.Transport.Account(ctx)
+func (r Request) storage(ctx context.Context, _ *jswire.Error) (cause, advice string) {
+	account, err := r.API.Account(ctx)
 	if err != nil || r.API.Stream != "" {
 		return "", ""
 	}
@@ -90,7 +91,7 @@ func formatNeed(bytes int64) string {
 
 // serverStorage explains that too few servers have room. An account cannot read their limits or total reservations.
 func (r Request) serverStorage(ctx context.Context) (cause, advice string) {
-	account, err := r.API.Transport.Account(ctx)
+	account, err := r.API.Account(ctx)
 	if err != nil {
 		return "", ""
 	}
@@ -118,13 +119,13 @@ func (r Request) serverStorage(ctx context.Context) (cause, advice string) {
 		"Lower spec.maxBytes here or on another stream, or " + m.serverAdvice
 }
 
-func (r Request) streamSize(ctx context.Context, _ *jsapi.Error) (cause, advice string) {
+func (r Request) streamSize(ctx context.Context, _ *jswire.Error) (cause, advice string) {
 	size := r.Config.Int("max_bytes")
 	if size <= 0 {
 		return "The account has maxBytesRequired", "Set spec.maxBytes"
 	}
 
-	account, err := r.API.Transport.Account(ctx)
+	account, err := r.API.Account(ctx)
 	if err != nil {
 		return "", ""
 	}
@@ -134,8 +135,8 @@ func (r Request) streamSize(ctx context.Context, _ *jsapi.Error) (cause, advice 
 		formatBytes(m.streamLimit), m.noun, formatBytes(size)), "Lower spec.maxBytes, or " + raise(m.streamField)
 }
 
-func (r Request) streamCount(ctx context.Context, _ *jsapi.Error) (cause, advice string) {
-	account, err := r.API.Transport.Account(ctx)
+func (r Request) streamCount(ctx context.Context, _ *jswire.Error) (cause, advice string) {
+	account, err := r.API.Account(ctx)
 	if err != nil {
 		return "", ""
 	}
@@ -145,7 +146,7 @@ func (r Request) streamCount(ctx context.Context, _ *jsapi.Error) (cause, advice
 		"Delete a stream, or " + raise("streams")
 }
 
-func (r Request) tier(context.Context, *jsapi.Error) (cause, advice string) {
+func (r Request) tier(context.Context, *jswire.Error) (cause, advice string) {
 	return fmt.Sprintf("The account has tiered limits, but none for tier R%d", replicasOf(r.Config)),
 		"Change spec.replicas, or add that tier to the account"
 }
@@ -157,11 +158,11 @@ func (r Request) parentLimits(ctx context.Context) (*jsapi.Info, jsapi.Limits, e
 		return nil, jsapi.Limits{}, err
 	}
 
-	account, err := r.API.Transport.Account(ctx)
+	account, err := r.API.Account(ctx)
 	return stream, account.UsageFor(replicasOf(stream.Config)).Limits, err
 }
 
-func (r Request) consumerCount(ctx context.Context, _ *jsapi.Error) (cause, advice string) {
+func (r Request) consumerCount(ctx context.Context, _ *jswire.Error) (cause, advice string) {
 	stream, account, err := r.parentLimits(ctx)
 	if err != nil {
 		return "", ""
@@ -180,7 +181,7 @@ func (r Request) consumerCount(ctx context.Context, _ *jsapi.Error) (cause, advi
 		"Delete a consumer, or set the stream's maxConsumers"
 }
 
-func (r Request) ackPending(ctx context.Context, _ *jsapi.Error) (cause, advice string) {
+func (r Request) ackPending(ctx context.Context, _ *jswire.Error) (cause, advice string) {
 	stream, account, err := r.parentLimits(ctx)
 	if err != nil {
 		return "", ""

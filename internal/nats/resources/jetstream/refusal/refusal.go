@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
@@ -25,7 +26,7 @@ import (
 // An Error is a server's refusal with its explanation.
 type Error struct {
 	// Reply is nil if the request was not sent.
-	Reply *jsapi.Error
+	Reply *jswire.Error
 	// Cause is a sentence without a final period.
 	Cause    string
 	Remedies []wait.Remedy
@@ -66,32 +67,35 @@ type Request struct {
 }
 
 // An explainer returns an empty cause if it cannot find one.
-type explainer func(Request, context.Context, *jsapi.Error) (cause, advice string)
+type explainer func(Request, context.Context, *jswire.Error) (cause, advice string)
 
 // explainers has an entry for each error code of the JetStream API whose text lacks the other object or the limit.
-var explainers = map[int]explainer{
-	10002: Request.storage,
-	10005: Request.placement,
-	10026: Request.consumerCount,
-	10027: Request.streamCount,
-	10028: Request.storage,
-	10030: Request.originMessageSize,
-	10046: Request.originMessageSize,
-	10047: Request.storage,
-	10113: Request.streamSize,
-	10120: Request.tier,
-	10121: Request.ackPending,
-	10122: Request.streamSize,
-	10126: Request.consumerReplicas,
-	10134: Request.consumerReplicas,
+var explainers = map[jswire.Code]explainer{
+	jswire.CodeAccountResources:     Request.storage,
+	jswire.CodeNoPeers:              Request.placement,
+	jswire.CodeConsumerLimit:        Request.consumerCount,
+	jswire.CodeStreamLimit:          Request.streamCount,
+	jswire.CodeMemoryExceeded:       Request.storage,
+	jswire.CodeMirrorMessageSize:    Request.originMessageSize,
+	jswire.CodeSourceMessageSize:    Request.originMessageSize,
+	jswire.CodeStorageExceeded:      Request.storage,
+	jswire.CodeMaxBytesRequired:     Request.streamSize,
+	jswire.CodeNoLimits:             Request.tier,
+	jswire.CodeAckPendingLimit:      Request.ackPending,
+	jswire.CodeStreamSizeLimit:      Request.streamSize,
+	jswire.CodeReplicasExceedStream: Request.consumerReplicas,
+	jswire.CodeReplicasMustMatch:    Request.consumerReplicas,
 }
 
 // dependOnReplicas are the codes of the refusals that fewer replicas can avoid: storage, placement and tiers.
-var dependOnReplicas = []int{10002, 10005, 10027, 10028, 10047, 10120, 10122}
+var dependOnReplicas = []jswire.Code{
+	jswire.CodeAccountResources, jswire.CodeNoPeers, jswire.CodeStreamLimit, jswire.CodeMemoryExceeded,
+	jswire.CodeStorageExceeded, jswire.CodeNoLimits, jswire.CodeStreamSizeLimit,
+}
 
 // Explain returns an *Error if it can explain err, and otherwise err, which may be nil.
 func (r Request) Explain(ctx context.Context, err error) error {
-	reply, isReply := errors.AsType[*jsapi.Error](err)
+	reply, isReply := errors.AsType[*jswire.Error](err)
 	if !isReply {
 		return err
 	}
@@ -353,7 +357,7 @@ func filtersOf(consumer config.Config) []string {
 	return []string{">"}
 }
 
-func (r Request) consumerReplicas(ctx context.Context, _ *jsapi.Error) (cause, advice string) {
+func (r Request) consumerReplicas(ctx context.Context, _ *jswire.Error) (cause, advice string) {
 	stream, err := r.API.Parent(ctx)
 	if err != nil {
 		return "", ""
@@ -364,13 +368,13 @@ func (r Request) consumerReplicas(ctx context.Context, _ *jsapi.Error) (cause, a
 		"Remove spec.replicas, or change the stream's"
 }
 
-func (r Request) originMessageSize(context.Context, *jsapi.Error) (cause, advice string) {
+func (r Request) originMessageSize(context.Context, *jswire.Error) (cause, advice string) {
 	return fmt.Sprintf("The stream accepts messages of up to %s, and an origin that it copies allows larger ones",
 		formatBytes(r.Config.Int("max_msg_size"))), "Raise or remove spec.maxMsgSize"
 }
 
 // placement explains why the meta leader has found too few servers. The error lists its reasons.
-func (r Request) placement(ctx context.Context, reply *jsapi.Error) (cause, advice string) {
+func (r Request) placement(ctx context.Context, reply *jswire.Error) (cause, advice string) {
 	has := func(reason string) bool { return strings.Contains(reply.Description, reason) }
 	needs := "The stream needs " + countServers(replicasOf(r.Config))
 	switch {

@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 )
 
 const (
@@ -29,7 +29,7 @@ type Server struct {
 	err       error
 }
 
-// Request is a jsapi.Transport.
+// Request is a jswire.Transport.
 func (s *Server) Request(ctx context.Context, subject string, body []byte) ([]byte, error) {
 	if s.conn == nil && s.err == nil {
 		s.err = s.start()
@@ -37,7 +37,7 @@ func (s *Server) Request(ctx context.Context, subject string, body []byte) ([]by
 	if s.err != nil {
 		return nil, fmt.Errorf("the configuration cannot be validated without a writable TMPDIR: %w", s.err)
 	}
-	return jsapi.Over(s.conn)(ctx, subject, body)
+	return jswire.Over(s.conn)(ctx, subject, body)
 }
 
 func (s *Server) start() (err error) {
