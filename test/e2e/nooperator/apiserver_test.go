@@ -30,23 +30,24 @@ func TestRolloutsOutlastAStoppedAPIServer(t *testing.T) {
 	f.SetDefaultEventuallyPollingInterval(time.Second)
 	f.Must(f.Use(f.Context(), f.System))
 	f.Must(f.Use(f.Context(), framework.NATS().WithoutExporter()))
+	nats := test.Beside(framework.NATS().WithoutExporter()) // each load needs its own namespace
 
 	f.ApplyManifest("garage.yaml", "$REPLICAS", "3", "$NETWORK", "{}")
-	messages := test.StartLoad(f.Create("nats.yaml"))
+	messages := nats.StartLoad(nats.Create("nats.yaml"))
 	objects := f.StartLoad(f.Until(5*time.Minute, "ready", garageenv.Ready))
 	operators := f.operatorRestarts()
 	f.Must(messages.Mark(f.Context(), "outages"))
 	f.Must(objects.Mark(f.Context(), "outages"))
 
-	f.rollOutAround("frozen", 30*time.Second, syscall.SIGCONT)
+	f.rollOutAround(nats, "frozen", 30*time.Second, syscall.SIGCONT)
 	f.Expect(f.operatorRestarts()).To(gomega.Equal(operators))
 
-	f.rollOutAround("restarted", 3*time.Minute, syscall.SIGKILL) // the cluster starts it again
+	f.rollOutAround(nats, "restarted", 3*time.Minute, syscall.SIGKILL) // the cluster starts it again
 	f.Expect(f.operatorRestarts()).To(gomega.Equal(operators))
 
 	f.Must(messages.EndAfterMinimumWrites(f.Context()))
 	f.Must(objects.EndAfterMinimumWrites(f.Context()))
-	f.ExpectLoadIntact(messages)
+	nats.ExpectLoadIntact(messages)
 	f.ExpectLoadIntact(objects)
 }
 
@@ -63,13 +64,15 @@ func (f *fixture) operatorRestarts() map[types.UID]int32 {
 
 // rollOutAround gives the servers of both systems a new annotation. During the rollouts, it freezes the API server for
 // the length of the outage, and then sends it the signal end.
-func (f *fixture) rollOutAround(revision string, outage time.Duration, end syscall.Signal) {
+func (f *fixture) rollOutAround(nats *framework.Test, revision string, outage time.Duration, end syscall.Signal) {
 	f.Helper()
 	const key = "example.com/revision"
 	annotations := fmt.Sprintf(`{%q:%q}`, key, revision)
-	patch := "patch -n " + f.Namespace + " --type=merge "
+	patch := func(namespace, object, spec string) {
+		f.kubectl(fmt.Sprintf(`patch -n %s %s --type=merge -p {"spec":%s}`, namespace, object, spec))
+	}
 	updated := func(label string) (count int) {
-		for _, pod := range f.podsIn(f.Namespace) {
+		for _, pod := range append(f.podsIn(f.Namespace), f.podsIn(nats.Namespace)...) {
 			if pod.Labels[label] != "" && pod.Annotations[key] == revision {
 				count++
 			}
@@ -77,9 +80,9 @@ func (f *fixture) rollOutAround(revision string, outage time.Duration, end sysca
 		return count
 	}
 
-	f.kubectl(patch + `garagecluster/garage -p {"spec":{"storage":{"podAnnotations":` + annotations + `}}}`)
-	f.kubectl(patch + `natscluster/demo -p {"spec":{"podTemplate":{"metadata":{"annotations":` + annotations + `}}}}`)
-	f.UntilMidStep(time.Minute, func(*natscluster.RolloutStatus) bool { return true })
+	patch(f.Namespace, "garagecluster/garage", `{"storage":{"podAnnotations":`+annotations+`}}`)
+	patch(nats.Namespace, "natscluster/demo", `{"podTemplate":{"metadata":{"annotations":`+annotations+`}}}`)
+	nats.UntilMidStep(time.Minute, func(*natscluster.RolloutStatus) bool { return true })
 	f.Eventually(updated, 2*time.Minute).WithArguments(v1beta2.LabelNode).ShouldNot(gomega.BeZero())
 	f.Expect([]int{updated(v1beta2.LabelNode), updated(natscluster.LabelServer)}).
 		To(gomega.HaveEach(gomega.BeNumerically("<", 3)), "both rollouts must be under way")
@@ -92,6 +95,6 @@ func (f *fixture) rollOutAround(revision string, outage time.Duration, end sysca
 
 	f.Eventually(updated, rolloutTime).WithArguments(v1beta2.LabelNode).Should(gomega.Equal(3))
 	f.Eventually(updated, rolloutTime).WithArguments(natscluster.LabelServer).Should(gomega.Equal(3))
-	f.UpToDate(rolloutTime)
+	nats.UpToDate(rolloutTime)
 	f.Until(rolloutTime, "ready", garageenv.Ready)
 }
