@@ -271,6 +271,9 @@ func (a *agent) readBack(ctx context.Context, s *step) error {
 		item.Found = &found
 	}
 	item.Restored = s.err == nil && err == nil && found >= item.Entries
+	if bucket, ok := s.restorer.(*buckets.Restore); ok {
+		item.Kept = bucket.Results().Kept
+	}
 
 	a.succeed(item)
 	switch {

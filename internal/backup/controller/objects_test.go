@@ -77,20 +77,21 @@ func TestASelectionOfObjectsSettlesNoUnfinishedRestore(t *testing.T) {
 
 func TestOnlyMissingLeavesABucketUnfinishedOnlyIfItLacksUnnamedObjects(t *testing.T) {
 	for name, c := range map[string]struct {
-		fields          string
-		found, restored int64
-		want            sources.Outcome
+		fields      string
+		found, kept int64
+		want        sources.Outcome
 	}{
-		"one refused object": {fields: "onlyMissing: true", found: 9, want: sources.NoWorse},
-		"lost bucket":        {fields: "onlyMissing: true", found: 9, restored: 9, want: sources.Unfinished},
-		"stopped halfway":    {fields: "onlyMissing: true", found: 5, want: sources.Unfinished},
-		"full restore":       {fields: "buckets: {include: [data]}", found: 9, want: sources.Unfinished},
+		"one refused object": {fields: "onlyMissing: true", found: 9, kept: 1, want: sources.NoWorse},
+		"lost bucket":        {fields: "onlyMissing: true", found: 9, want: sources.Unfinished},
+		"stopped halfway":    {fields: "onlyMissing: true", found: 5, kept: 5, want: sources.Unfinished},
+		"full restore":       {fields: "buckets: {include: [data]}", found: 9, kept: 9, want: sources.Unfinished},
 	} {
 		g := gomega.NewWithT(t)
-		result := &task.Result{
-			Items: []task.Item{{Kind: task.Bucket, Source: "garage", Name: "data", Entries: 10, Found: &c.found}},
-		}
-		result.Restored = c.restored
+		result := &task.Result{Items: []task.Item{
+			{Kind: task.Bucket, Source: "garage", Name: "data", Entries: 10, Found: &c.found, Kept: c.kept},
+			{Kind: task.Bucket, Source: "garage", Name: "other", Entries: 20, Found: new(int64(20)), Restored: true},
+		}}
+		result.Restored = 20 + c.found - c.kept
 		result.FailedObjects = []task.FailedObject{{Bucket: "garage/data", Key: "refused"}}
 		routes, _, err := planRestore(restoreOf(t, c.fields).Spec, "default", result.Items)
 		g.Expect(err).NotTo(gomega.HaveOccurred())

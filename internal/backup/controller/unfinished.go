@@ -79,7 +79,7 @@ func lacksOnlyNamedObjects(result *task.Result, item task.Item) bool {
 	named := lists.Count(result.FailedObjects, func(object task.FailedObject) bool {
 		return object.Bucket == item.Source+"/"+item.Name
 	})
-	return found > result.Restored && found+int64(named) >= item.Entries
+	return item.Kept > 0 && found+int64(named) >= item.Entries
 }
 
 // settle removes the records of the buckets that the named Job has finished, or has left no worse than they were.

@@ -195,6 +195,8 @@ type Item struct {
 	Checked time.Time `json:"checked,omitzero"`
 	// Found is the number of the copy's entries that a Restore has found in the target afterwards.
 	Found *int64 `json:"found,omitempty"`
+	// Kept is the number of the copy's objects that a Restore has found in the bucket, and has left as they were.
+	Kept int64 `json:"kept,omitempty"`
 	// Restored is true if a Restore has left the target with everything that the copy has.
 	Restored bool `json:"restored,omitempty"`
 	// Problem explains a failure, an Effect, or why Inspect doubts its choice. Vanished is true if the only doubt is that
