@@ -215,8 +215,8 @@ func (o *operation) run(ctx context.Context, spec jobs.Spec) (*task.Result, erro
 
 // readResultAgain makes the next reconcile read the result of a Job that has ended once more. It returns the cause.
 func (o *operation) readResultAgain(ctx context.Context, job v1alpha1.JobStatus, cause error) error {
-	_ = o.Revoke(ctx, sources.ExceptNone) // whatever remains is revoked by a later reconcile
 	o.Status.Job = job
+	o.RevokeUntilSettled(ctx)
 	return cause
 }
 

@@ -36,8 +36,8 @@ const reportKeyBytes = 32
 type restore struct {
 	operation
 	object *v1alpha1.HoldfastRestore
-	// fillings has the buckets of the task that is being prepared.
-	fillings []filling
+	// filled has the clusters in which the task that is being prepared writes whole buckets.
+	filled []*sources.Cluster
 }
 
 func (c *Controller) startRestore(s *resource.Session, object *v1alpha1.HoldfastRestore) resource.Handler {
@@ -365,7 +365,7 @@ func (r *restore) addTargets(ctx context.Context, t *task.Task, routes []route) 
 		}
 	}
 
-	r.fillings = nil
+	r.filled = nil
 	if err := r.issueCredentials(ctx, t, routes); err != nil {
 		return err
 	}
@@ -421,16 +421,16 @@ func (r *restore) resolve(ctx context.Context, t *task.Task, route route) (func(
 		return nil, err
 	}
 
-	return func() error {
-		issued, err := cluster.JobKeys(ctx, route.source, buckets, true /* write */)
-		if err != nil {
-			return err
+	return func() (err error) {
+		var issued []task.Garage
+		if route.fillsBuckets() {
+			issued, err = cluster.FillingKeys(ctx, route.source, buckets)
+			r.filled = append(r.filled, cluster)
+		} else {
+			issued, err = cluster.JobKeys(ctx, route.source, buckets, true /* write */)
 		}
 		t.Garage = append(t.Garage, issued...)
-		if route.fillsBuckets() {
-			r.fillings = append(r.fillings, filling{cluster: cluster, buckets: buckets})
-		}
-		return nil
+		return err
 	}, nil
 }
 

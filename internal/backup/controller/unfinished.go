@@ -16,16 +16,10 @@ import (
 // recheckTimeout bounds how long a source that has become unreachable delays a verification.
 const recheckTimeout = 5 * time.Second
 
-// A filling is the buckets that a restore's Job is going to write in one cluster.
-type filling struct {
-	cluster *sources.Cluster
-	buckets []sources.Bucket
-}
-
 // recordUnfinished is the last step before a restore's Job starts. A restore that is deleted earlier leaves no record.
 func (r *restore) recordUnfinished(ctx context.Context) error {
-	for _, f := range r.fillings {
-		if err := f.cluster.RecordUnfinished(ctx, f.buckets); err != nil {
+	for _, cluster := range r.filled {
+		if err := cluster.RecordUnfinished(ctx); err != nil {
 			return err
 		}
 	}

@@ -27,13 +27,19 @@ const (
 	MaxTenantKeys = 64
 )
 
+// The starts of the name of a Job's key, before and after it has become a record.
+const (
+	jobPrefix    = "Holdfast backup Job "
+	recordPrefix = "Holdfast unfinished restore "
+)
+
 // ScheduleLabel returns the start of the names of a schedule's keys.
 func ScheduleLabel(namespace, name string) string {
 	return "Holdfast backup schedule " + namespace + "/" + name
 }
 
 // JobLabel returns the start of the names of the keys that only one Job uses.
-func JobLabel(namespace, name string) string { return "Holdfast backup Job " + namespace + "/" + name }
+func JobLabel(namespace, name string) string { return jobPrefix + namespace + "/" + name }
 
 // Name returns the name of the keys that the object with the UID has for one source. It cannot be that of a GarageKey's
 // key, which ends with a marker.
@@ -47,6 +53,23 @@ var namePattern = regexp.MustCompile(`^(Holdfast backup (?:schedule|Job) \S+/\S+
 func LabelOf(key adminapi.Key) string {
 	if match := namePattern.FindStringSubmatch(key.Name); match != nil {
 		return match[1]
+	}
+	return ""
+}
+
+// RecordName returns the name under which a Job's key records its buckets as unfinished. It returns any other name
+// unchanged.
+func RecordName(name string) string {
+	if rest, isOfJob := strings.CutPrefix(name, jobPrefix); isOfJob {
+		return recordPrefix + rest
+	}
+	return name
+}
+
+// RecordedBy returns the label of the Job whose record has the name, or "" if that is no name of a record.
+func RecordedBy(name string) string {
+	if rest, isRecord := strings.CutPrefix(name, recordPrefix); isRecord {
+		return LabelOf(adminapi.Key{Name: jobPrefix + rest})
 	}
 	return ""
 }

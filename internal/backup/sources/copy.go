@@ -69,11 +69,15 @@ func (a Access) AddCopyTarget(ctx context.Context, t *task.Task, bucketName stri
 		return cluster.explain(err)
 	}
 
-	t.Garage, err = cluster.JobKeys(ctx, cluster.Name.Name, buckets, !t.Copy.DryRun)
-	if err != nil || t.Copy.DryRun {
+	if t.Copy.DryRun {
+		t.Garage, err = cluster.JobKeys(ctx, cluster.Name.Name, buckets, false /* write */)
 		return err
 	}
-	return cluster.RecordUnfinished(ctx, buckets)
+	t.Garage, err = cluster.FillingKeys(ctx, cluster.Name.Name, buckets)
+	if err != nil {
+		return err
+	}
+	return cluster.RecordUnfinished(ctx)
 }
 
 // SettleCopyTarget is Cluster.Settle for the bucket of a GarageBucket.

@@ -37,6 +37,9 @@ type Cluster struct {
 	garage connect.Connection
 	// counting makes a tenant's concurrent creations take turns, each of which counts its buckets.
 	counting sync.Mutex
+	// recordKeys has the IDs of the keys to which RecordUnfinished gives the name recordName.
+	recordKeys []string
+	recordName string
 }
 
 // Clusters returns the cluster of each of a schedule's sources. It sends no request to Garage.

@@ -40,6 +40,9 @@ func (c *Cluster) revoke(ctx context.Context, credential v1alpha1.Credential) er
 	if err != nil {
 		return err
 	}
+	if c.access.isRecordOf(credential.Job, key) {
+		return c.revokeRecordKey(ctx, credential.Job, key)
+	}
 	label, isReused := c.access.keyLabel(credential.Job)
 	if keyplan.LabelOf(key) != label { // the journal may have been restored or edited
 		return nil

@@ -41,10 +41,19 @@ func (c *Cluster) ScheduleKeys(ctx context.Context, schedule types.UID, buckets 
 // JobKeys lets the current Job read the buckets and, if write is true, change their objects, with keys of its own.
 // source is the buckets' source in the task.
 func (c *Cluster) JobKeys(ctx context.Context, source string, buckets []Bucket, write bool) ([]task.Garage, error) {
-	// Several entries of one restore can lead to this cluster, and must not take each other's keys.
-	holder := c.access.Owner.GetUID() + types.UID("/"+buckets[0].As)
-	issued, err := c.issue(ctx, holder, source, buckets, adminapi.Permissions{Read: true, Write: write})
+	issued, err := c.issue(ctx, c.jobHolder(buckets), source, buckets, adminapi.Permissions{Read: true, Write: write})
 	return issued, c.explain(err)
+}
+
+// jobHolder tells apart the entries of one restore that lead to this cluster, which must not take each other's keys.
+func (c *Cluster) jobHolder(buckets []Bucket) types.UID {
+	return c.access.Owner.GetUID() + types.UID("/"+buckets[0].As)
+}
+
+// keyName returns the name of the holder's keys for the current Job.
+func (c *Cluster) keyName(holder types.UID) string {
+	label, _ := c.access.keyLabel(c.access.Status.Job.Name)
+	return keyplan.Name(label, string(holder), c.Name.String())
 }
 
 // keyLabel returns the label of the keys of one of the owner's Jobs, and whether later Jobs use them too.
@@ -59,8 +68,7 @@ func (a Access) keyLabel(job string) (label string, isReused bool) {
 func (c *Cluster) issue(
 	ctx context.Context, holder types.UID, source string, buckets []Bucket, want adminapi.Permissions,
 ) ([]task.Garage, error) {
-	label, _ := c.access.keyLabel(c.access.Status.Job.Name)
-	name := keyplan.Name(label, string(holder), c.Name.String())
+	name := c.keyName(holder)
 	keys, err := c.collectKeys(ctx, name)
 	if err != nil {
 		return nil, err
@@ -146,7 +154,8 @@ func (c *Cluster) collectKeys(ctx context.Context, name string) ([]adminapi.Key,
 	return c.readKeys(ctx, lists.Unique(ids), name)
 }
 
-// readKeys returns the keys that have the name. It removes those from the journal whose creation has failed.
+// readKeys returns the keys that have the name, or had it before they became records. It removes those from the journal
+// whose creation has failed.
 func (c *Cluster) readKeys(ctx context.Context, ids []string, name string) ([]adminapi.Key, error) {
 	keys := make([]adminapi.Key, len(ids))
 	err := concurrently(len(ids), func(i int) (err error) {
@@ -162,7 +171,8 @@ func (c *Cluster) readKeys(ctx context.Context, ids []string, name string) ([]ad
 		i := slices.Index(ids, credential.ID)
 		return i >= 0 && keys[i].ID == "" && keyOf(credential.Source) == c.Name
 	})
-	return lists.Filter(keys, func(key adminapi.Key) bool { return key.Name == name }), nil
+	recordName := keyplan.RecordName(name)
+	return lists.Filter(keys, func(key adminapi.Key) bool { return key.Name == name || key.Name == recordName }), nil
 }
 
 // sweep tries to delete an abandoned key. That never fails a backup, and never delays a restore.

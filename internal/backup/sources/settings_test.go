@@ -47,7 +47,7 @@ func TestABackupSavesOnlyTheAccessThatNoManifestDeclares(t *testing.T) {
 		{ID: "by hand", Name: "admin"},
 		{ID: "declared", Name: managed},
 		{ID: "creator", Name: managed, LocalAliases: []string{"own"}},
-		{ID: "record", Name: "Holdfast unfinished restore shop/job"},
+		{ID: "record", Name: keyplan.RecordName(keyplan.Name(keyplan.JobLabel("shop", "job"), "", ""))},
 		{ID: "job", Name: keyplan.Name(keyplan.ScheduleLabel("shop", "nightly"), "", ""), LocalAliases: []string{"own"}},
 	}}
 	saved := func(hasGarageBucket bool) []string {

@@ -52,6 +52,9 @@ type Access struct {
 	Timeout time.Duration
 	// Preparation is needed to give a Job access to buckets.
 	Preparation *Preparation
+
+	// unsettledJob is set only by RevokeUntilSettled.
+	unsettledJob string
 }
 
 func (a Access) locate(ref v1alpha1.ObjectReference) client.ObjectKey {

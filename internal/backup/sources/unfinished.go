@@ -4,38 +4,33 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
-	"time"
 
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // A bucket is unfinished from before a restore's or a copy's Job can write to it until one has finished it. The record
-// is in Garage, because it must outlive the resource: it is the read permission of a record key. Such a key is expired,
-// and its secret is never stored. Each belongs to one Job, so that a Job which has written nothing takes back only its
-// own record.
-
-// emptyRecordKeyAge is the age from which a record key without buckets cannot be that of a Job in preparation.
-const emptyRecordKeyAge = 24 * time.Hour
+// is in Garage, because it must outlive the resource: it is the read permission of a record key. At first that is the
+// Job's own key under another name, so a restore that succeeds sends no request for a bucket's record. The revocation
+// hands the remaining records over to an expired key. Each record key belongs to one Job, so that a Job which has
+// written nothing takes back only its own record.
 
 var (
 	recordPermission = adminapi.Permissions{Read: true}
-	// recordKeyPattern cannot match the key of a GarageKey, whose name ends with a marker.
-	recordKeyPattern = regexp.MustCompile(`^Holdfast unfinished restore \S+/\S+$`)
+	fillPermissions  = adminapi.Permissions{Read: true, Write: true}
 )
 
-func (a Access) recordKeyName(job string) string {
-	return "Holdfast unfinished restore " + a.Owner.GetNamespace() + "/" + job
-}
+func isRecordKey(name string) bool { return keyplan.RecordedBy(name) != "" }
 
-func isRecordKey(name string) bool { return recordKeyPattern.MatchString(name) }
+// isRecordOf reports whether the key is a record key of the owner's named Job.
+func (a Access) isRecordOf(job string, key adminapi.Key) bool {
+	return keyplan.RecordedBy(key.Name) == keyplan.JobLabel(a.Owner.GetNamespace(), job)
+}
 
 // recordKeysOf returns the IDs of the keys that record the bucket as unfinished.
 func recordKeysOf(bucket adminapi.Bucket) (ids []string) {
@@ -82,59 +77,64 @@ func (c *Cluster) readRecordKeys(ctx context.Context, aliases []string) ([]admin
 
 	ids = lists.Unique(ids)
 	keys := make([]adminapi.Key, len(ids))
-	err := concurrently(len(ids), func(i int) (err error) {
-		keys[i], err = c.garage.GetKey(ctx, ids[i])
-		keys[i].Buckets = lists.Filter(keys[i].Buckets, func(b adminapi.KeyBucket) bool { return b.Permissions.Read })
+	err := concurrently(len(ids), func(i int) error {
+		key, err := c.garage.GetKey(ctx, ids[i])
+		keys[i] = withOnlyRecords(key)
 		return adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err))
 	})
 	return lists.Filter(keys, func(key adminapi.Key) bool { return key.ID != "" }), err
 }
 
-// RecordUnfinished records that the current Job is about to fill the buckets, unless they have a record already.
-func (c *Cluster) RecordUnfinished(ctx context.Context, buckets []Bucket) error {
+// withOnlyRecords returns a record key without the buckets that it does not record.
+func withOnlyRecords(key adminapi.Key) adminapi.Key {
+	key.Buckets = lists.Filter(key.Buckets, func(bucket adminapi.KeyBucket) bool { return bucket.Permissions.Read })
+	return key
+}
+
+// FillingKeys is like JobKeys, for a Job that writes whole buckets. Call RecordUnfinished before that Job starts.
+//
+// The buckets that another Job has recorded get separate keys, so that repeated failures leave no further keys behind.
+func (c *Cluster) FillingKeys(ctx context.Context, source string, buckets []Bucket) ([]task.Garage, error) {
 	keys, err := c.readRecordKeys(ctx, lists.Map(buckets, func(bucket Bucket) string { return bucket.As }))
 	if err != nil {
-		return c.explain(err)
+		return nil, c.explain(err)
+	}
+	others := slices.DeleteFunc(keys, func(key adminapi.Key) bool {
+		return c.access.isRecordOf(c.access.Status.Job.Name, key)
+	})
+	recordedIDs := lists.FlatMap(others, bucketIDs)
+	isRecorded := func(bucket Bucket) bool { return slices.Contains(recordedIDs, bucket.id) }
+	recorded := lists.Filter(buckets, isRecorded)
+	unrecorded := slices.DeleteFunc(slices.Clone(buckets), isRecorded)
+
+	var plain, recording []task.Garage
+	holder := c.jobHolder(buckets)
+	if len(recorded) > 0 {
+		plain, err = c.issue(ctx, holder+"/recorded", source, recorded, fillPermissions)
+	}
+	if err == nil && len(unrecorded) > 0 {
+		recording, err = c.issue(ctx, holder, source, unrecorded, fillPermissions)
+	}
+	if err != nil {
+		return nil, c.explain(err)
 	}
 
-	name := c.access.recordKeyName(c.access.Status.Job.Name)
-	own := lists.Filter(keys, func(key adminapi.Key) bool { return key.Name == name })
-	recorded := lists.FlatMap(keys, bucketIDs)
-	wanted := lists.FlatMap(own, bucketIDs)
-	for _, bucket := range buckets {
-		if !slices.Contains(recorded, bucket.id) {
-			wanted = append(wanted, bucket.id)
-		}
-	}
+	c.recordName = keyplan.RecordName(c.keyName(holder))
+	c.recordKeys = lists.Map(recording, func(issued task.Garage) string { return issued.S3.AccessKeyID })
+	return append(recording, plain...), nil
+}
 
-	for _, share := range keyplan.Distribute(own, lists.Unique(wanted)) {
-		if err := c.ensureRecordKey(ctx, &share.Key, name); err != nil {
-			return c.explain(err)
-		}
-		if err := c.setPermissions(ctx, share, recordPermission); err != nil {
-			return c.explain(err)
-		}
-	}
-	return nil
+// RecordUnfinished records that the current Job is about to fill the buckets of FillingKeys.
+func (c *Cluster) RecordUnfinished(ctx context.Context) error {
+	err := concurrently(len(c.recordKeys), func(i int) error {
+		_, err := c.garage.UpdateKey(ctx, c.recordKeys[i], adminapi.KeyUpdate{Name: c.recordName})
+		return adminapi.IgnoreTooLarge(err)
+	})
+	return c.explain(err)
 }
 
 func bucketIDs(key adminapi.Key) []string {
 	return lists.Map(key.Buckets, func(bucket adminapi.KeyBucket) string { return bucket.ID })
-}
-
-// ensureRecordKey creates the key if it is zero. It expires the key before that gets any permission.
-func (c *Cluster) ensureRecordKey(ctx context.Context, key *adminapi.Key, name string) error {
-	if key.ID == "" {
-		key.ID = "GK" + managed.RandomHex(keyIDBytes)
-		if _, err := c.garage.ImportKey(ctx, key.ID, managed.RandomHex(keySecretBytes), name); err != nil {
-			return err
-		}
-	}
-	if !key.Expiration.IsZero() {
-		return nil
-	}
-	_, err := c.expire(ctx, key.ID)
-	return err
 }
 
 // An Outcome is what a Job has done to a bucket.
@@ -161,10 +161,12 @@ func (c *Cluster) Settle(ctx context.Context, job string, outcomes map[string]Ou
 	}
 
 	for _, key := range keys {
-		isOwn := key.Name == c.access.recordKeyName(job)
+		isOwn := c.access.isRecordOf(job, key)
+		if !isOwn && key.Expiration.After(c.access.Clock.Now()) { // its Job can still write, and needs the permissions
+			continue
+		}
 		ended := endedRecords(key, isOwn, outcomes)
-		mayBeInPreparation := !isOwn && len(key.Buckets) == 0 && c.access.Clock.Since(key.Created) < emptyRecordKeyAge
-		if len(ended) == len(key.Buckets) && !mayBeInPreparation {
+		if len(ended) == len(key.Buckets) {
 			err = c.access.step(func() error { return c.deleteKey(ctx, key.ID) })
 		} else {
 			err = sendEach(ctx, c.access, ended, c.garage.DenyBucketKey)

@@ -37,9 +37,8 @@ type slowGarage struct {
 	calls map[string]int
 	// streak counts the requests since the last list of buckets, with which each reconcile begins.
 	streak, longestStreak int
-	// updatesAtDeletion is the number of UpdateBucket requests before the first DeleteKey since take. That deletes
-	// the key of the Job, whereas the record of an unfinished restore stays until the buckets have their settings.
-	updatesAtDeletion int
+	// updatesAtRevocation is the number of UpdateBucket requests before the last UpdateKey, which expires a Job's key.
+	updatesAtRevocation int
 }
 
 func (g *slowGarage) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -51,8 +50,8 @@ func (g *slowGarage) RoundTrip(r *http.Request) (*http.Response, error) {
 	if endpoint == "ListBuckets" {
 		g.streak = 0
 	}
-	if endpoint == "DeleteKey" && g.calls[endpoint] == 1 {
-		g.updatesAtDeletion = g.calls["UpdateBucket"]
+	if endpoint == "UpdateKey" {
+		g.updatesAtRevocation = g.calls["UpdateBucket"]
 	}
 	g.longestStreak = max(g.longestStreak, g.streak)
 	g.mu.Unlock()
@@ -116,9 +115,10 @@ func TestSlowPreparationContinuesInTheNextReconcile(t *testing.T) {
 
 	f.Eventually(f.backupKeys).Should(gomega.HaveLen(1), "only the schedule's")
 	calls, longest := garage.take()
-	f.Expect(garage.updatesAtDeletion).To(gomega.BeNumerically("<", count), "the Job's key outlived it")
+	f.Expect(garage.updatesAtRevocation).To(gomega.And(gomega.BeNumerically(">", 0), gomega.BeNumerically("<", count)),
+		"the Job's key outlived it")
 	f.Expect(longest).To(gomega.BeNumerically("<", time.Minute))
-	f.Expect(calls["AllowBucketKey"]).To(gomega.Equal(2*count), "for the Job's key, and for the record key")
+	f.Expect(calls["AllowBucketKey"]).To(gomega.Equal(count))
 	for i := range count {
 		restored := must.Return(f.admin.GetBucketByAlias(ctx, fmt.Sprint("bucket-", i)))(f)
 		f.Expect(restored.Quotas.MaxObjects).To(gomega.HaveValue(gomega.BeEquivalentTo(i)))

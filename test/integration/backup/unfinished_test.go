@@ -3,8 +3,13 @@
 package backup
 
 import (
+	"errors"
+	"net/http"
+	"path"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 
@@ -66,6 +71,8 @@ func TestCopyOfAHalfRestoredBucketIsNotPreferred(t *testing.T) {
 	}
 	f.delete(f.home, restore, "first")
 	f.kubelet.decide(t, nil)
+	f.Expect(f.admin.GetKey(ctx, work.Garage[0].S3.AccessKeyID)).Error().To(gomega.MatchError(adminapi.ErrNoSuchKey))
+	f.Expect(f.recordKeys()).To(gomega.ConsistOf(gomega.HaveField("Expiration", gomega.BeTemporally("<", time.Now()))))
 
 	half := f.backUp("half", v1alpha1.ReasonNotRestored)
 	f.Expect(half.Phase).To(gomega.Equal(v1alpha1.PhasePartial))
@@ -146,4 +153,62 @@ func TestBucketOfAnUnfinishedCopyIsPartial(t *testing.T) {
 	copyFrom("again", "legacy")
 	f.await(f.home, v1alpha1.KindCopy, "again", v1alpha1.ReasonCompleted)
 	f.backUp("whole", v1alpha1.ReasonCompleted)
+}
+
+// A flakyGarage fails every other grant once it is armed.
+type flakyGarage struct {
+	isArmed atomic.Bool
+	grants  atomic.Int64
+}
+
+func (g *flakyGarage) RoundTrip(r *http.Request) (*http.Response, error) {
+	if g.isArmed.Load() && path.Base(r.URL.Path) == "AllowBucketKey" && g.grants.Add(1)%2 == 0 {
+		return nil, errors.New("the connection broke")
+	}
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+func TestBucketsStayUnfinishedThroughAnInterruptedRevocation(t *testing.T) {
+	tier.FullOnly(t)
+	f := startWithBuckets(t, "logs", "photos")
+	garage := &flakyGarage{}
+	f.runController(f.controllerUser(), garage)
+	f.backUp("complete", v1alpha1.ReasonCompleted)
+
+	t.Log("A backup notices a restore that is still running.")
+	work := f.heldTask(task.Restore, func() { f.create(f.home, restore, "cancelled", "scheduleName: nightly") })
+	f.Expect(names(f.backUp("during", v1alpha1.ReasonNotRestored).Missing)).To(gomega.ConsistOf("logs", "photos"))
+
+	garage.isArmed.Store(true)
+	f.delete(f.home, restore, "cancelled")
+	garage.isArmed.Store(false)
+
+	f.Expect(garage.grants.Load()).To(gomega.BeEquivalentTo(3), "one for each bucket, and one that failed")
+	f.Expect(f.admin.GetKey(t.Context(), work.Garage[0].S3.AccessKeyID)).Error().
+		To(gomega.MatchError(adminapi.ErrNoSuchKey))
+	f.Expect(names(f.backUp("after", v1alpha1.ReasonNotRestored).Missing)).To(gomega.ConsistOf("logs", "photos"))
+
+	t.Log("A second failure leaves no further key.")
+	f.heldTask(task.Restore, func() { f.create(f.home, restore, "cancelled", "scheduleName: nightly") })
+	f.delete(f.home, restore, "cancelled")
+	f.Expect(f.recordKeys()).To(gomega.HaveLen(1))
+}
+
+func TestOnlyMissingJudgesEachBucketByItself(t *testing.T) {
+	tier.FullOnly(t)
+	ctx := t.Context()
+	f := startWithBuckets(t, "logs", "photos")
+	f.runController(f.controllerUser(), nil)
+	photos := f.bucket("photos")
+	f.Must(photos.Put(ctx, f.garage, "refused", []byte("content")))
+	f.backUp("complete", v1alpha1.ReasonCompleted)
+	f.Must(f.bucket("logs").Delete(ctx, f.garage, "a"))
+	f.Must(photos.Delete(ctx, f.garage, "refused"))
+	f.limitObjects("photos", new(int64(0)))
+
+	f.create(f.home, restore, "missing", "scheduleName: nightly, garage: [{clusterRef: {name: demo}, onlyMissing: true}]")
+	f.Eventually(func() any { return f.restore(f.home, "missing").Phase }).Should(gomega.Equal(v1alpha1.PhasePartial))
+
+	f.Expect(f.restore(f.home, "missing").Objects.Failures).To(gomega.ConsistOf(gomega.HaveField("Key", "refused")))
+	f.backUp("later", v1alpha1.ReasonCompleted)
 }
