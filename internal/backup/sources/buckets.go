@@ -33,7 +33,7 @@ type Bucket struct {
 	// isUnnamed is true if the bucket has no global alias. The Job's key then gets a local one.
 	isUnnamed bool
 	// observed and declared are the bucket in Garage and the spec of its GarageBucket. Only a restore has them.
-	// observed can lack all but the ID, the aliases and the markers.
+	// observed can lack all but the ID, the creation time, the aliases and the markers.
 	observed adminapi.Bucket
 	declared garagev1beta1.GarageBucketSpec
 	// isOwnerUnknown is true if observed may lack markers that the bucket has.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
@@ -72,7 +73,19 @@ func (c *Cluster) RestoreSettings(
 		return !isDone && bucket.hasSavedSettings()
 	})
 
-	err := c.access.stepEach(len(pending), func(i int) error {
+	mayExist, err := c.findSavedKeys(ctx, pending)
+	if err != nil {
+		return nil, c.explain(err)
+	}
+	pending = slices.DeleteFunc(pending, func(bucket Bucket) bool {
+		shortfall, isKnown := bucket.shortfallFromLists(began(bucket.Run), mayExist)
+		if isKnown {
+			configured.Store(nameOf(bucket), shortfall)
+		}
+		return isKnown
+	})
+
+	err = c.access.stepEach(len(pending), func(i int) error {
 		shortfall, err := c.configure(ctx, pending[i], began(pending[i].Run))
 		if err == nil {
 			configured.Store(nameOf(pending[i]), shortfall)
@@ -93,6 +106,37 @@ func (b Bucket) hasSavedSettings() bool {
 	return b.missingSettings(time.Time{}) != (adminapi.BucketUpdate{}) || len(saved.Aliases)+len(b.withheldAccess()) > 0
 }
 
+// findSavedKeys returns a function that reports whether Garage may still have a key in the buckets' saved settings.
+func (c *Cluster) findSavedKeys(ctx context.Context, buckets []Bucket) (func(adminapi.BucketKey) bool, error) {
+	var listed []adminapi.Key
+	var err error
+	if slices.ContainsFunc(buckets, func(bucket Bucket) bool { return len(settingsOf(bucket.Target).Keys) > 0 }) {
+		listed, err = c.garage.ListKeys(ctx)
+	}
+	ids := sets.New(lists.Map(listed, func(key adminapi.Key) string { return key.ID })...)
+	return func(key adminapi.BucketKey) bool { return err != nil || ids.Has(key.ID) }, adminapi.IgnoreTooLarge(err)
+}
+
+// shortfallFromLists returns the result of configure, if the lists of buckets and keys decide it. They do for a bucket
+// that keeps its own settings, and for one that lacks only the access of keys which were lost too.
+func (b Bucket) shortfallFromLists(began time.Time, mayExist func(adminapi.BucketKey) bool) (Shortfall, bool) {
+	if b.observed.Created.IsZero() || b.missingSettings(began) != (adminapi.BucketUpdate{}) {
+		return Shortfall{}, false
+	}
+	if !b.replacesLostBucket(began) {
+		return Shortfall{}, true
+	}
+	saved := settingsOf(b.Target)
+	if len(saved.Aliases) > 0 || b.lacksWebsite() || slices.ContainsFunc(saved.Keys, mayExist) {
+		return Shortfall{}, false
+	}
+	return Shortfall{Withheld: b.withheldAccess()}, true
+}
+
+func (b Bucket) replacesLostBucket(began time.Time) bool {
+	return b.As == b.Name && !b.observed.Created.Before(began)
+}
+
 // A configuration is the restore of one bucket's settings. observed is always Garage's last reply about the bucket.
 type configuration struct {
 	Bucket
@@ -108,8 +152,7 @@ func (c *Cluster) configure(ctx context.Context, bucket Bucket, began time.Time)
 
 	r := &configuration{Bucket: bucket, cluster: c}
 	err = r.applySettings(ctx, began)
-	replacesLostBucket := bucket.As == bucket.Name && !bucket.observed.Created.Before(began)
-	if err != nil || !replacesLostBucket {
+	if err != nil || !bucket.replacesLostBucket(began) {
 		return r.Shortfall, err
 	}
 
@@ -186,8 +229,7 @@ func (r *configuration) addAlias(ctx context.Context, alias string) error {
 // none of it: a lost bucket leaves no trace of what was withdrawn after the backup.
 func (b Bucket) withheldAccess() (withheld []string) {
 	saved := settingsOf(b.Target)
-	isDeclared := b.declared.Website != nil || slices.Contains(savedMarker(b.Target).Settings(), marker.SettingWebsite)
-	if site := saved.Website; site.Enabled && !isDeclared && !b.observed.Website.Enabled {
+	if site := saved.Website; b.lacksWebsite() {
 		withheld = append(withheld,
 			fmt.Sprintf("the public website (index %.64q, error page %.64q)", site.IndexDocument, site.ErrorDocument))
 	}
@@ -198,6 +240,12 @@ func (b Bucket) withheldAccess() (withheld []string) {
 		}
 	}
 	return withheld
+}
+
+// lacksWebsite reports whether the bucket lacks a saved website that no manifest decides about.
+func (b Bucket) lacksWebsite() bool {
+	isDeclared := b.declared.Website != nil || slices.Contains(savedMarker(b.Target).Settings(), marker.SettingWebsite)
+	return settingsOf(b.Target).Website.Enabled && !isDeclared && !b.observed.Website.Enabled
 }
 
 // describeAccess names a key with all that an administrator needs to grant its access again.

@@ -18,7 +18,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/test/support/must"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -123,6 +125,42 @@ func TestSlowPreparationContinuesInTheNextReconcile(t *testing.T) {
 		restored := must.Return(f.admin.GetBucketByAlias(ctx, fmt.Sprint("bucket-", i)))(f)
 		f.Expect(restored.Quotas.MaxObjects).To(gomega.HaveValue(gomega.BeEquivalentTo(i)))
 	}
+}
+
+// The keys were made by hand, and all but the first are lost with their buckets.
+func TestRestoreSendsOneRequestForEachBucket(t *testing.T) {
+	tier.FullOnly(t)
+	const count = 12
+	ctx := t.Context()
+	f := startWithBuckets(t)
+	var lost []realgarage.Bucket
+	for i := range count {
+		lost = append(lost, must.Return(realgarage.NewBucket(ctx, f.garage, fmt.Sprint("bucket-", i)))(f))
+	}
+	garage := &slowGarage{clock: f.clock, calls: map[string]int{}}
+	f.runController(f.controllerUser(), garage)
+	f.backUp("all", v1alpha1.ReasonCompleted)
+	for _, bucket := range lost {
+		f.Must(f.admin.DeleteBucket(ctx, must.Return(f.admin.GetBucketByAlias(ctx, bucket.Name))(f).ID))
+	}
+	for _, bucket := range lost[1:] {
+		f.Must(f.admin.DeleteKey(ctx, bucket.AccessKey))
+	}
+	must.Return(f.admin.AllowBucketKey(ctx, adminapi.PermissionChange{
+		BucketID: f.createBuckets(count)[0], KeyID: lost[0].AccessKey,
+		Permissions: adminapi.Permissions{Read: true, Write: true, Owner: true},
+	}))(f)
+	garage.take()
+
+	f.create(f.home, restore, "all", "scheduleName: nightly")
+	f.await(f.home, restore, "all", v1alpha1.ReasonCompleted)
+
+	calls, _ := garage.take()
+	f.Expect(calls).To(gomega.HaveKeyWithValue("AllowBucketKey", count))
+	delete(calls, "AllowBucketKey")
+	f.Expect(calls).To(gomega.HaveEach(gomega.BeNumerically("<", count)))
+	withheld := lists.Filter(f.restore(f.home, "all").Items, func(item v1alpha1.Item) bool { return item.Problem != "" })
+	f.Expect(names(withheld)).To(gomega.And(gomega.HaveLen(count-1), gomega.Not(gomega.ContainElement(lost[0].Name))))
 }
 
 func TestLaterBackupSendsNoRequestForEachBucket(t *testing.T) {

@@ -153,7 +153,8 @@ func (b *Bucket) addMarker(keyID, alias string) {
 // 10,000 without saying so.
 const maxListedBuckets = 1_000_000
 
-// ListBuckets returns the ID, the global aliases and the markers of every bucket, and its local aliases in Keys.
+// ListBuckets returns the ID, the creation time, the global aliases and the markers of every bucket, and its local
+// aliases in Keys.
 func (c *Client) ListBuckets(ctx context.Context) ([]Bucket, error) {
 	type localAlias struct {
 		KeyID string `json:"accessKeyId"`
@@ -163,6 +164,7 @@ func (c *Client) ListBuckets(ctx context.Context) ([]Bucket, error) {
 	op := readCall("ListBuckets", url.Values{"limit": {strconv.Itoa(maxListedBuckets)}})
 	return invoke(ctx, c, op, nil, readEach(func(o *object) Bucket {
 		bucket := Bucket{ID: required[string](o, "id"), GlobalAliases: stringList(o, "globalAliases")}
+		bucket.Created, _ = maybe[time.Time](o, "created").Get()
 		for _, local := range required[[]localAlias](o, "localAliases") {
 			bucket.addMarker(local.KeyID, local.Alias)
 			if !IsMarkerKey(local.KeyID) {
