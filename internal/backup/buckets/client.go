@@ -191,6 +191,8 @@ type cursor struct {
 	next    func() (task.Object, error, bool)
 	stop    func()
 	current task.Object
+	// count is the number of objects that find has read.
+	count int
 }
 
 func newCursor(objects iter.Seq2[task.Object, error]) *cursor {
@@ -208,6 +210,7 @@ func (c *cursor) find(key string) (object task.Object, found bool, err error) {
 			return object, false, nil
 		}
 		c.current = object
+		c.count++
 	}
 	return c.current, c.current.Key == key, nil
 }

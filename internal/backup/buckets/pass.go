@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/overwrite"
 	"github.com/holdfast-dev/holdfast/internal/backup/s3client"
@@ -32,7 +30,13 @@ type pass struct {
 	removed       atomic.Int64
 	// seen has the hashes of the source's keys.
 	seen []uint64
+	// hasMatchedAll is true if the scan of the source has met every key of the target.
+	hasMatchedAll bool
 }
+
+// listedAhead is how many keys the listings can be ahead of the comparisons, which thus continue during the request
+// for the next page.
+const listedAhead = 1000
 
 // seed is that of all hashes of a copy, which keeps nothing else in memory for a key.
 var seed = maphash.MakeSeed()
@@ -50,17 +54,14 @@ func (p *pass) run(ctx context.Context) (*overwrite.Survey, error) {
 	p.survey.Options = p.CopyOptions
 	defer p.equal.commit()
 	for _, scan := range []func(context.Context, func(listedKey)) error{p.scanSource, p.scanExtra} {
-		var group errgroup.Group
-		group.SetLimit(s3client.Connections) // transfers also need Slots
-		err := scan(ctx, func(listed listedKey) {
-			group.Go(func() error {
-				if err := p.failed.retry(ctx, func() error { return p.handle(ctx, listed) }); err != nil {
-					p.failed.record(listed.key, err)
-				}
-				return nil
-			})
-		})
-		_ = group.Wait() // the errors are in p.failed
+		queue := make(chan listedKey, listedAhead)
+		var workers sync.WaitGroup
+		for range s3client.Connections { // transfers also need Slots
+			workers.Go(func() { p.handleAll(ctx, queue) })
+		}
+		err := scan(ctx, func(listed listedKey) { queue <- listed })
+		close(queue)
+		workers.Wait()
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
@@ -69,10 +70,23 @@ func (p *pass) run(ctx context.Context) (*overwrite.Survey, error) {
 	return &p.survey, nil
 }
 
+// handleAll handles keys until the queue is closed. The errors are in p.failed.
+func (p *pass) handleAll(ctx context.Context, queue <-chan listedKey) {
+	for listed := range queue {
+		if ctx.Err() != nil {
+			continue
+		}
+		if err := p.failed.retry(ctx, func() error { return p.handle(ctx, listed) }); err != nil {
+			p.failed.record(listed.key, err)
+		}
+	}
+}
+
 func (p *pass) scanSource(ctx context.Context, visit func(listedKey)) error {
 	targets := newCursor(p.Target.list(ctx, p.To, ""))
 	defer targets.stop()
 	highest := ""
+	matched := 0
 	for source, err := range p.Source.listUnordered(ctx, p.From, "") {
 		if err != nil {
 			return fmt.Errorf("bucket %s of the source: %w", p.From, err)
@@ -86,14 +100,23 @@ func (p *pass) scanSource(ctx context.Context, visit func(listedKey)) error {
 		if found {
 			listed.target = &target
 		}
+		if found && source.Key > highest { // a source could list a key twice
+			matched++
+		}
 		highest = max(highest, source.Key)
 		p.seen = append(p.seen, maphash.String(seed, source.Key))
 		visit(listed)
 	}
+
+	_, _, hasMore := targets.next() // also true for an error
+	p.hasMatchedAll = !hasMore && matched == targets.count
 	return nil
 }
 
 func (p *pass) scanExtra(ctx context.Context, visit func(listedKey)) error {
+	if p.hasMatchedAll {
+		return nil
+	}
 	slices.Sort(p.seen)
 	for target, err := range p.Target.list(ctx, p.To, "") {
 		if err := cmp.Or(err, ctx.Err()); err != nil {

@@ -35,7 +35,7 @@ import (
 )
 
 // Connections is the number of concurrent requests for which a client keeps connections open.
-const Connections = 64
+const Connections = 128
 
 const (
 	// defaultRegion is accepted by the services that have no regions.

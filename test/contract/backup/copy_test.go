@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -120,6 +121,34 @@ func TestCopyNeedsRoomAndConsent(t *testing.T) {
 	target.put("changed", "by a client")
 	expectSuccess(t, acknowledged(t, agreed, "1 of them with older ones"))
 	expectEqual(t, "objects", target.contents(), source.contents())
+}
+
+func TestCopyListsTheTargetAgainOnlyForItsOwnObjects(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source := g.bucket("source")
+	target := g.bucket("target")
+	for _, key := range []string{"b", "d"} {
+		source.put(key, key)
+		target.put(key, key)
+	}
+	work := copyTask(source, target)
+	work.Copy.DryRun = true
+
+	var listings atomic.Int64
+	g.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
+		if strings.HasPrefix(r.URL.Path, "/target") && r.URL.Query().Has("list-type") {
+			listings.Add(1)
+		}
+		forward()
+	}, func() { expectEqual(t, "equal", expectSuccess(t, work).Comparison.IsEqual(), true) })
+	expectEqual(t, "listings of the target", listings.Load(), 1)
+
+	for _, key := range []string{"a", "c", "e"} {
+		target.put(key, key)
+		expectEqual(t, "extra objects with "+key, expectSuccess(t, work).Comparison.Extra, 1)
+		target.remove(key)
+	}
 }
 
 func TestCopyGoesOnAroundFailuresAndClients(t *testing.T) {
