@@ -43,7 +43,9 @@ var standardHeaders = []string{
 var rawClient = &http.Client{Transport: &http.Transport{DisableCompression: true}}
 
 // presigned sends a request as a browser does with a presigned URL, which signs none of the standard headers.
-func (b *bucket) presigned(method, key string, header http.Header, content []byte) (http.Header, []byte) {
+func (b *bucket) presigned(
+	ctx context.Context, method, key string, header http.Header, content []byte,
+) (http.Header, []byte) {
 	query := url.Values{"X-Amz-Expires": {"600"}}
 	plain := http.Header{}
 	for name, values := range header {
@@ -59,12 +61,12 @@ func (b *bucket) presigned(method, key string, header http.Header, content []byt
 
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 	login := aws.Credentials{AccessKeyID: b.AccessKeyID, SecretAccessKey: b.SecretAccessKey}
-	request := must.Get(http.NewRequest(method, address, http.NoBody))
+	request := must.Get(http.NewRequestWithContext(ctx, method, address, http.NoBody))
 	const unsigned = "UNSIGNED-PAYLOAD"
-	address, _, err := signer.PresignHTTP(request.Context(), login, request, unsigned, "s3", b.Region, time.Now())
+	address, _, err := signer.PresignHTTP(ctx, login, request, unsigned, "s3", b.Region, time.Now())
 	must.Do(err)
 
-	request = must.Get(http.NewRequest(method, address, bytes.NewReader(content)))
+	request = must.Get(http.NewRequestWithContext(ctx, method, address, bytes.NewReader(content)))
 	request.Header = plain
 	reply, err := rawClient.Do(request)
 	must.Do(err)
@@ -76,10 +78,10 @@ func (b *bucket) presigned(method, key string, header http.Header, content []byt
 	return reply.Header, body
 }
 
-func (b *bucket) rawContents() map[string]rawObject {
+func (b *bucket) rawContents(ctx context.Context) map[string]rawObject {
 	all := map[string]rawObject{}
 	for _, key := range b.keys() {
-		header, content := b.presigned(http.MethodGet, key, nil, nil)
+		header, content := b.presigned(ctx, http.MethodGet, key, nil, nil)
 		for _, name := range []string{"Accept-Ranges", "Date", "Etag", "Last-Modified", "X-Amz-Meta-Holdfast-Source-Etag"} {
 			header.Del(name)
 		}
@@ -129,7 +131,7 @@ func randomHeader(random *rand.Rand, standardPieces []string) http.Header {
 }
 
 // putRandom writes objects with random keys and headers, and some that users have met.
-func (b *bucket) putRandom(random *rand.Rand, takesUnicode bool) {
+func (b *bucket) putRandom(ctx context.Context, random *rand.Rand, takesUnicode bool) {
 	spaced := http.Header{
 		"Content-Disposition": {"attachment;  filename=\t\"Screenshot 9.41\u202fAM.png\""},
 		"X-Amz-Meta-Name":     {"Screenshot  9.41\u202fAM\u00a0"},
@@ -140,13 +142,13 @@ func (b *bucket) putRandom(random *rand.Rand, takesUnicode bool) {
 		spaced.Set("Content-Disposition", "attachment;  filename=\tScreenshot.png")
 		standardPieces = lists.Filter(valuePieces, func(piece string) bool { return piece[len(piece)-1] < utf8.RuneSelf })
 	}
-	b.presigned(http.MethodPut, "2027/report.pdf", spaced, []byte("report"))
-	b.presigned(http.MethodPut, "in parts", spaced, bytes.Repeat([]byte("p"), 8<<20+1))
+	b.presigned(ctx, http.MethodPut, "2027/report.pdf", spaced, []byte("report"))
+	b.presigned(ctx, http.MethodPut, "in parts", spaced, bytes.Repeat([]byte("p"), 8<<20+1))
 
 	sizes := []int{0, 1, 100, 3072, 5000} // Garage stores up to 3 KiB in its metadata
 	for i := range tier.Scale(60, 600) {
 		content := bytes.Repeat([]byte{byte(i)}, sizes[random.IntN(len(sizes))])
-		b.presigned(http.MethodPut, join(random, keyPieces, 1, 6), randomHeader(random, standardPieces), content)
+		b.presigned(ctx, http.MethodPut, join(random, keyPieces, 1, 6), randomHeader(random, standardPieces), content)
 	}
 }
 
@@ -179,8 +181,8 @@ func TestAnyObjectSurvivesBackupRestoreCopyAndDeletion(t *testing.T) {
 			g := behindProxy(t, realgarage.StartSingle(t, program, nil))
 			g.proxy = g.S3 // the proxy would add a content type to its replies
 			source := g.bucket("source")
-			source.putRandom(rand.New(rand.NewPCG(tier.Seed(), 0)), g.takesUnicode())
-			want := source.rawContents()
+			source.putRandom(t.Context(), rand.New(rand.NewPCG(tier.Seed(), 0)), g.takesUnicode())
+			want := source.rawContents(t.Context())
 
 			for name, destination := range map[string]task.Destination{
 				"plain":     g.bucket("backups").asDestination(""),
@@ -194,14 +196,14 @@ func TestAnyObjectSurvivesBackupRestoreCopyAndDeletion(t *testing.T) {
 					expectSuccess(t, s.pruneAfter(2, 1))
 					restored := g.bucket(name)
 					expectSuccess(t, s.restoreBucket(2, restored))
-					expectEqual(t, "objects", restored.rawContents(), want)
+					expectEqual(t, "objects", restored.rawContents(t.Context()), want)
 				})
 			}
 
 			t.Run("copy", func(t *testing.T) {
 				copied := g.bucket("copied")
 				expectSuccess(t, copyTask(source, copied))
-				expectEqual(t, "objects", copied.rawContents(), want)
+				expectEqual(t, "objects", copied.rawContents(t.Context()), want)
 			})
 
 			t.Run("deletion", func(t *testing.T) {
