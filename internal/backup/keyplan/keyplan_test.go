@@ -144,3 +144,21 @@ func TestChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheKeyOfAJobBecomesARecord(t *testing.T) {
+	label := JobLabel("shop", "restore-1")
+	ofJob := Name(label, "uid", "garage/main")
+	ofSchedule := Name(ScheduleLabel("shop", "nightly"), "uid", "garage/main")
+	for name, want := range map[string]string{
+		RecordName(ofJob): label, ofJob: "", RecordName(ofSchedule): "", RecordName(ofJob) + " [marker]": "",
+	} {
+		if got := RecordedBy(name); got != want {
+			t.Errorf("RecordedBy(%q) = %q, want %q", name, got, want)
+		}
+	}
+
+	old := adminapi.Key{Name: RecordName(ofJob), Expiration: time.Unix(1, 0)}
+	if got := Judge(old, ofSchedule, false /* isJournalled */, time.Now()); got != Ignore {
+		t.Errorf("the verdict on an old record = %s, want %s", got, Ignore)
+	}
+}
