@@ -1,12 +1,14 @@
 package sources
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
@@ -69,60 +71,67 @@ func (c *Cluster) describe(ctx context.Context, buckets []adminapi.Bucket, to ta
 	})
 	slices.SortFunc(unread, func(a, b adminapi.Bucket) int { return strings.Compare(a.ID, b.ID) })
 
-	reader := describer{garage: c.garage.Client, to: to}
-	for len(unread) > 0 {
-		err := c.access.step(func() error {
-			read, err := reader.next(ctx, unread)
-			if err != nil {
-				return err
-			}
+	var mutex sync.Mutex
+	remember := func(id string, described description) error {
+		mutex.Lock()
+		defer mutex.Unlock()
+		known[scope+id] = described
+		return memlimit.Keep(ctx, memlimit.SizeOf(&described))
+	}
+
+	// Pages help until one has few buckets that are selected, or fails as all do before Garage 2.5.
+	for pagesHelp := true; pagesHelp && len(unread) >= minPaged; {
+		err := c.access.step(func() (err error) {
+			read := c.describePage(ctx, unread, to)
 			for i := range read {
-				known[scope+unread[i].ID] = read[i]
+				err = cmp.Or(err, remember(unread[i].ID, read[i]))
 			}
 			unread = unread[len(read):]
-			return memlimit.Keep(ctx, memlimit.SizeOf(&read))
+			pagesHelp = len(read) >= minPaged
+			return err
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
-	return lists.Map(buckets, func(bucket adminapi.Bucket) description { return known[scope+bucket.ID] }), nil
+
+	err := c.access.stepEach(len(unread), func(i int) error {
+		described, err := c.describeOne(ctx, unread[i], to)
+		if err != nil {
+			return err
+		}
+		return remember(unread[i].ID, described)
+	})
+	return lists.Map(buckets, func(bucket adminapi.Bucket) description { return known[scope+bucket.ID] }), err
 }
 
-// A describer reads pages of buckets until one has few that are selected, or fails as all do before Garage 2.5.
-// It then reads single buckets.
-type describer struct {
-	garage      *adminapi.Client
-	to          task.Destination
-	readsSingly bool
+// describePage describes the first of the buckets, which are sorted by their IDs. It returns none after an error.
+func (c *Cluster) describePage(ctx context.Context, buckets []adminapi.Bucket, to task.Destination) []description {
+	ctx, lease := memlimit.Open(ctx)
+	defer lease.Release()
+	ctx, cancel := context.WithTimeout(ctx, stepsTime/2) // the rest is for single buckets
+	defer cancel()
+
+	var read []description
+	page, _ := c.garage.ListBucketsInfo(ctx, buckets[0].ID, bucketsPerPage)
+	for _, observed := range page {
+		if i := len(read); i < len(buckets) && buckets[i].ID == observed.ID {
+			read = append(read, descriptionOf(buckets[i], observed, to))
+		}
+	}
+	return read
 }
 
-// next describes at least the first of the buckets, which are sorted by their IDs.
-func (d *describer) next(ctx context.Context, buckets []adminapi.Bucket) (read []description, err error) {
+func (c *Cluster) describeOne(ctx context.Context, listed adminapi.Bucket, to task.Destination) (description, error) {
 	ctx, lease := memlimit.Open(ctx)
 	defer lease.Release()
 
-	if !d.readsSingly && len(buckets) >= minPaged {
-		limited, cancel := context.WithTimeout(ctx, stepsTime/2) // the rest is for single buckets
-		defer cancel()
-		page, _ := d.garage.ListBucketsInfo(limited, buckets[0].ID, bucketsPerPage) // it is empty after an error
-		for _, observed := range page {
-			if i := len(read); i < len(buckets) && buckets[i].ID == observed.ID {
-				read = append(read, descriptionOf(buckets[i], observed, d.to))
-			}
-		}
-		d.readsSingly = len(read) < minPaged
-	}
-	if len(read) > 0 {
-		return read, nil
-	}
-
-	observed, err := d.garage.GetBucket(ctx, buckets[0].ID)
+	observed, err := c.garage.GetBucket(ctx, listed.ID)
 	if errors.Is(err, adminapi.ErrNoSuchBucket) {
-		return []description{{isSkipped: true}}, nil
+		return description{isSkipped: true}, nil
 	}
 	// A tenant can make the reply too large. Its objects are then backed up without settings.
-	described := descriptionOf(buckets[0], observed, d.to)
+	described := descriptionOf(listed, observed, to)
 	described.lacksRules = described.lacksRules || err != nil
-	return []description{described}, adminapi.IgnoreTooLarge(err)
+	return described, adminapi.IgnoreTooLarge(err)
 }
