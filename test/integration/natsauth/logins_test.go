@@ -108,6 +108,32 @@ func TestMQTTClientLogsInWithBearerToken(t *testing.T) {
 	awaitCode(l.user("browser").IssuedJWT, notAuthorized)
 }
 
+func TestOnlyMQTTStreamsWithMessagesBlockAnAccountsDeletion(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	l := newLab(t, 1, 1)
+	address := ports.Address(t)
+	l.servers[0].Config["mqtt"] = map[string]any{"listen": address}
+	l.start()
+	l.bootstrap()
+
+	for _, account := range []string{"unused", "retained"} {
+		l.addAccount(account, withJetStream)
+		l.addUser(account, account, "connectionTypes: [MQTT]")
+		token := string(l.secret(account).Data[v1beta1.BearerTokenKey])
+		l.Eventually(mqttLogin).WithArguments(address, token).Should(gomega.BeZero())
+	}
+	l.awaitReply(l.connect(0, l.addUser("owner", "retained")), "$MQTT.rmsgs.topic", `"seq"`)
+
+	l.Delete(accountKind, "retained")
+	l.Eventually(l.Await).WithArguments(accountKind, "retained", v1beta1.ConditionReady,
+		v1beta1.ReasonJetStreamDataRemains).Should(gomega.ContainSubstring("($MQTT_rmsgs)"))
+
+	l.removeAndWait(accountKind, "unused")
+	l.Expect(l.operator().DeletedAccounts).To(gomega.ConsistOf(gomega.HaveField("State", v1beta1.DeletedAccountDisabled)))
+	l.restartUntilHealthy(l.servers[0])
+}
+
 func TestRolesConfineATenant(t *testing.T) {
 	t.Parallel()
 	l := runningLab(t, 2, 1)

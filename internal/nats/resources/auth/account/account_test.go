@@ -329,8 +329,34 @@ func TestJWTThatWasNeverPushedDoesNotProveAnAccountEmpty(t *testing.T) {
 	s := newState(t, "a")
 	s.Current.Limits.DiskStorage = 0
 	s.with(v1beta1.ConditionRevocationsUnrecovered, metav1.ConditionTrue, "")
-	if s.CheckDeletion(func(bool) ([]claims.Stream, error) { return nil, errors.New("no reply") }, time.Now()) == nil {
+	silent := func(bool) ([]claims.Stream, error) { return nil, errors.New("no reply") }
+	if empty, err := s.CheckDeletion(silent, time.Now()); empty || err == nil {
 		t.Error("the account counts as empty")
+	}
+}
+
+func TestEmptyMQTTStreamsDoNotBlockADeletion(t *testing.T) {
+	const remains, failed = v1beta1.ReasonJetStreamDataRemains, v1beta1.ReasonObservationFailed
+	unused := claims.Stream{Name: "$MQTT_sess"}
+	used := unused
+	used.State.Messages = 1
+
+	for name, tc := range map[string]struct {
+		replicas []claims.Stream
+		err      error
+		want     string
+	}{
+		"no stream":                {},
+		"no session":               {replicas: []claims.Stream{unused}},
+		"a session on one replica": {replicas: []claims.Stream{unused, used}, want: remains},
+		"another empty stream":     {replicas: []claims.Stream{unused, {Name: "S"}}, want: remains},
+		"a silent server":          {replicas: []claims.Stream{unused}, err: errors.New("no reply"), want: failed},
+	} {
+		list := func(bool) ([]claims.Stream, error) { return tc.replicas, tc.err }
+		empty, err := newState(t, "a").CheckDeletion(list, time.Now())
+		if resource.ReasonOf(err) != tc.want || empty != (len(tc.replicas) == 0) {
+			t.Errorf("%s: got %t, %v", name, empty, err)
+		}
 	}
 }
 

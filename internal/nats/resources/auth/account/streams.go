@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nats-io/jwt/v2"
@@ -12,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -124,12 +126,26 @@ func (s *State) OwnsServerAccount() bool {
 	return s.Status.PublicKey != "" && mayBePushed
 }
 
-// CheckDeletion is like CheckEmpty for the current JWT, which proves nothing until it was compared with the servers'.
-func (s *State) CheckDeletion(list Lister, now time.Time) error {
-	if s.IsRecovering() {
-		return s.CheckEmpty(nil, list, now)
+// CheckDeletion returns a problem if the account may have data, and reports whether it is known to have no stream.
+//
+// The servers create their MQTT streams at the first MQTT login, and never delete them. Without messages, those have
+// no session and no retained message, and are no problem. The servers still need the account to load them.
+func (s *State) CheckDeletion(list Lister, now time.Time) (empty bool, err error) {
+	signed := s.Current
+	if s.IsRecovering() { // the JWT proves nothing until it was compared with the servers'
+		signed = nil
 	}
-	return s.CheckEmpty(s.Current, list, now)
+
+	hasStreams := false
+	withData := func(withConsumers bool) ([]claims.Stream, error) {
+		streams, err := list(withConsumers)
+		hasStreams = len(streams) > 0
+		return lists.Filter(streams, func(replica claims.Stream) bool {
+			return !strings.HasPrefix(replica.Name, "$MQTT_") || replica.State.Messages > 0
+		}), err
+	}
+	err = s.CheckEmpty(signed, withData, now)
+	return err == nil && !hasStreams, err
 }
 
 // maxPerNamespace is the number of accounts, living or deleted, that a NatsOperator accepts from another namespace.

@@ -125,8 +125,7 @@ func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) 
 	if displaced := a.refreshHolder(ctx); displaced {
 		return false, nil
 	}
-	err = a.CheckDeletion(a.listStreams(ctx), a.Clock.Now())
-	return err == nil, err
+	return a.CheckDeletion(a.listStreams(ctx), a.Clock.Now())
 }
 
 // refreshHolder updates status.ownership from the servers, and reports whether another object has the account.
@@ -204,8 +203,7 @@ func (a *accountRun) remove(ctx context.Context, empty bool) error {
 	}
 
 	if !empty && !a.isRemovalRecorded() {
-		remains := a.CheckDeletion(a.listStreams(ctx), a.Clock.Now())
-		empty = remains == nil
+		empty, _ = a.CheckDeletion(a.listStreams(ctx), a.Clock.Now()) // any other account is disabled
 	}
 
 	entry := a.Removal(empty, a.Clock.Now())
