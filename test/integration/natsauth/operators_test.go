@@ -4,6 +4,8 @@ package natsauth
 
 import (
 	"fmt"
+	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -226,4 +228,70 @@ func TestChangedConnectionToTheSameClusterWaitsForAnAbsentServer(t *testing.T) {
 	l.restart(l.servers[1])
 	l.AwaitGone(userKind, "shop")
 	l.Must(l.checkRejected(login))
+}
+
+func (l *lab) pointConnectionAt(urls ...string) {
+	l.Helper()
+	l.edit(connectionKind, "auth-controller", `servers: ["`+strings.Join(urls, `", "`)+`"]`)
+}
+
+func TestEditedServersCompleteNoRevocationForEarlierServers(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	l.awaitConnection(v1beta1.ReasonConnected)
+	login := l.credentials("shop")
+
+	// With different names, the roster could keep the old server beside the new one.
+	next := l.newServers(1)[0]
+	next.Config["server_name"] = "next"
+	l.restart(next)
+	l.pointConnectionAt(next.Client)
+	first := l.awaitConnection(v1beta1.ReasonSystemConnectionChanged)
+	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonSystemConnectionChanged)
+
+	l.Delete(userKind, "shop")
+	l.stop()
+	l.start()
+	l.expectStillRevoking("shop")
+	l.connect(0, login)
+
+	t.Log("The first server is recognized after a restart, and gets the revocation.")
+	l.restart(l.servers[0])
+	l.pointConnectionAt(l.servers[0].Client)
+	l.Eventually(l.checkRejected).WithArguments(login).Should(gomega.Succeed())
+	l.Eventually(l.awaitConnection).WithArguments(v1beta1.ReasonSystemConnectionChanged).ShouldNot(gomega.Equal(first))
+	l.Expect(l.Exists(userKind, "shop")).To(gomega.BeTrue())
+
+	l.follow(l.operator().Conditions, v1beta1.ConditionConnected, operatorKind, "demo")
+	l.AwaitGone(userKind, "shop")
+	l.awaitConnection(v1beta1.ReasonConnected)
+}
+
+func TestOtherAddressesOfTheSameServersRaiseNoAlarm(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	l.awaitConnection(v1beta1.ReasonConnected)
+	server := l.servers[0]
+	host, port, err := net.SplitHostPort(strings.TrimPrefix(server.Client, "nats://"))
+	l.Must(err)
+	renamed := "nats://" + net.JoinHostPort("::ffff:"+host, port)
+
+	for _, change := range []func(){
+		func() { l.pointConnectionAt(renamed) },
+		func() { l.restart(server) },
+		func() {
+			l.Must(server.Kill())
+			l.pointConnectionAt(renamed, server.Client)
+			l.restart(server)
+		},
+	} {
+		before := l.operator().SystemConnections[0]
+		change()
+		l.Eventually(l.operator).Should(gomega.HaveField("SystemConnections",
+			gomega.ConsistOf(gomega.Not(gomega.Equal(before)))))
+		l.awaitConnection(v1beta1.ReasonConnected)
+	}
+	l.removeAndWait(userKind, "shop")
 }

@@ -288,7 +288,9 @@ func TestKickAndCacheResolver(t *testing.T) {
 	other := l.connect(1, l.credentials("orders-admin"))
 	system := l.connect(0, l.credentials("auth-controller"), nats.CustomInboxPrefix("_INBOX.auth-controller"))
 	roster := resolver.NewRoster(resolver.Options{
-		Connect: func(context.Context) (*nats.Conn, error) { return system, nil }, OnChange: func() {}, Period: time.Hour,
+		Connect:  func(context.Context) (*nats.Conn, []string, error) { return system, nil, nil },
+		OnChange: func() {},
+		Period:   time.Hour,
 	})
 	go func() { _ = roster.Start(t.Context()) }()
 

@@ -1,6 +1,8 @@
 package connect
 
 import (
+	"cmp"
+	"net"
 	"net/url"
 	"strings"
 
@@ -12,6 +14,25 @@ import (
 // other than localhost, becomes NAME.NAMESPACE.svc with the connection's namespace. TLS verifies that longer name.
 func Servers(connection *natsv1beta1.NatsConnection) []string {
 	return lists.Map(connection.Spec.Servers, func(server string) string { return qualify(server, connection.Namespace) })
+}
+
+// Endpoint returns the host and the port of a URL that Servers has returned. It has one form for all names of the
+// Services and Pods of a NatsCluster.
+func Endpoint(server string) string {
+	if !strings.Contains(server, "://") {
+		server = "nats://" + server
+	}
+	parsed, err := url.Parse(server)
+	if err != nil {
+		return server
+	}
+
+	host := strings.ToLower(parsed.Hostname())
+	if cluster, isLocal := clusterAt(host); isLocal && strings.Contains(host, ".svc") {
+		host = cluster.String()
+	}
+	defaultPorts := map[string]string{"ws": "80", "wss": "443"}
+	return net.JoinHostPort(host, cmp.Or(parsed.Port(), defaultPorts[parsed.Scheme], "4222"))
 }
 
 // qualify adds the namespace to a short host name. It returns any other URL unchanged, including an invalid one.

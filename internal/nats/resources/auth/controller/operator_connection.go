@@ -45,11 +45,11 @@ func indexOfConnection(operator *v1beta1.NatsOperator, key client.ObjectKey) int
 	})
 }
 
-// leftBehind returns the earlier connections whose servers are not among those of the current one. Those servers may
-// have the NatsOperator's accounts, and get no revocations.
+// leftBehind returns the entries for servers that the system connection no longer reaches, because the reference or
+// the NatsConnection's URLs have changed. Those servers may have the NatsOperator's accounts, and get no revocations.
 func leftBehind(operator *v1beta1.NatsOperator, servers *resolver.Servers) []v1beta1.SystemConnection {
 	return lists.Filter(operator.Status.SystemConnections, func(earlier v1beta1.SystemConnection) bool {
-		return keyOf(earlier) != servers.Connection() && !servers.IncludesAny(earlier.ServerIDs)
+		return !servers.Continues(earlier.ServerIDs)
 	})
 }
 
@@ -61,14 +61,16 @@ func checkLeftBehind(operator *v1beta1.NatsOperator, servers *resolver.Servers) 
 	}
 
 	return resource.Blocked(gateEarlierServers.Closedf(
-		"The system connection reaches none of the servers that NatsConnection %s reached, so they miss revocations.",
-		msgfmt.Names(namesOf(earlier)))).
-		With(wait.Do("If the change was a mistake, restore the NatsOperator's spec.systemConnectionRef"),
+		"The system connection reaches none of the servers that NatsConnection %s reached before, "+
+			"so they miss revocations.", msgfmt.Names(namesOf(earlier)))).
+		With(wait.Do("If the change was a mistake, restore the NatsOperator's spec.systemConnectionRef or the "+
+			"NatsConnection's spec.servers"),
 			acceptRevocationLoss(operator, earlier).Remedy("If those servers are retired or have only restarted, continue"))
 }
 
 func namesOf(connections []v1beta1.SystemConnection) []string {
-	return lists.Map(connections, func(connection v1beta1.SystemConnection) string { return keyOf(connection).String() })
+	nameOf := func(connection v1beta1.SystemConnection) string { return keyOf(connection).String() }
+	return lists.Unique(lists.Map(connections, nameOf))
 }
 
 // acceptRevocationLoss returns a consent whose token also identifies the servers, so that an annotation that stays on
@@ -84,7 +86,7 @@ func acceptRevocationLoss(operator *v1beta1.NatsOperator, earlier []v1beta1.Syst
 		Token: strings.Join(tokens, ","),
 		List:  true,
 		Loss: lists.Map(namesOf(earlier), func(name string) loss.Item {
-			return loss.Whole("later revocations on the servers of NatsConnection", name)
+			return loss.Whole("later revocations on the earlier servers of NatsConnection", name)
 		}),
 	}
 }
@@ -160,7 +162,8 @@ func (r *shared) isOnlyPreloaded(ctx context.Context, view refs.Account) bool {
 // connections to other servers until the user gives them up.
 func (o *operatorRun) recordConnection(ctx context.Context, servers *resolver.Servers) error {
 	key := servers.Connection()
-	current := v1beta1.SystemConnection{Namespace: key.Namespace, Name: key.Name, ServerIDs: servers.IDs(maxServerIDs)}
+	current := v1beta1.SystemConnection{Namespace: key.Namespace, Name: key.Name}
+	current.ServerIDs = servers.Fingerprint(maxServerIDs)
 	earlier := leftBehind(o.operator, servers)
 	accepted := acceptRevocationLoss(o.operator, earlier)
 	status := &o.operator.Status

@@ -33,11 +33,11 @@ type systemDialer struct {
 	generation int64
 }
 
-// connect returns the system connection. It keeps an open connection when the Secret changes, because the servers may
-// need a push before they accept the new credentials. They close the connection when the old ones become invalid.
-func (d *systemDialer) connect(ctx context.Context) (*nats.Conn, error) {
+// connect returns the system connection and its URLs. It keeps an open connection when the Secret changes, because the
+// servers may need a push before they accept the new credentials. They close it when the old ones become invalid.
+func (d *systemDialer) connect(ctx context.Context) (*nats.Conn, []string, error) {
 	if d.route.refusal != "" {
-		return nil, fmt.Errorf("%w: %s", resolver.ErrNotConfigured, d.route.refusal)
+		return nil, nil, fmt.Errorf("%w: %s", resolver.ErrNotConfigured, d.route.refusal)
 	}
 
 	name := d.route.connection
@@ -45,10 +45,10 @@ func (d *systemDialer) connect(ctx context.Context) (*nats.Conn, error) {
 	err := d.cache.Get(ctx, name, connection)
 	if apierrors.IsNotFound(err) {
 		d.pool.Forget(name)
-		return nil, fmt.Errorf("%w: NatsConnection %s does not exist", resolver.ErrNotConfigured, name)
+		return nil, nil, fmt.Errorf("%w: NatsConnection %s does not exist", resolver.ErrNotConfigured, name)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading NatsConnection %s: %w", name, err)
+		return nil, nil, fmt.Errorf("reading NatsConnection %s: %w", name, err)
 	}
 
 	conn, failure := d.pool.Current(connection)
@@ -62,9 +62,9 @@ func (d *systemDialer) connect(ctx context.Context) (*nats.Conn, error) {
 	d.conn = conn
 	d.generation = connection.Generation
 	if err := d.checkOwner(ctx); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return conn, failure
+	return conn, connect.Servers(connection), failure
 }
 
 // readAccount finds the account in the connection's credentials. It keeps the previous one if they are unreadable.

@@ -46,8 +46,9 @@ var errTooManyServers = errors.New("the replies name more servers than the contr
 type Options struct {
 	// Connection is the NatsConnection that Connect uses.
 	Connection types.NamespacedName
-	// Connect returns the system account connection, or an error that wraps ErrNotConfigured.
-	Connect func(context.Context) (*nats.Conn, error)
+	// Connect returns the system account connection and the NatsConnection's URLs, or an error that wraps
+	// ErrNotConfigured.
+	Connect func(context.Context) (*nats.Conn, []string, error)
 	// OnChange is called when a server joins, restarts, stops responding or leaves, and when the connection changes.
 	OnChange func()
 	// Earlier, if set, has the servers that another connection reached. If this connection reaches one of them, the
@@ -107,7 +108,7 @@ func (r *Roster) Start(ctx context.Context) error {
 
 		r.store(servers, err)
 		signal()
-		if state := fmt.Sprint(r.servers.processes(), err); state != previous {
+		if state := fmt.Sprint(r.servers.processes(), r.servers.address, err); state != previous {
 			previous = state
 			log.FromContext(ctx).Info("The server roster changed",
 				"servers", r.servers.Len(), "silent", r.servers.Silent(), "problem", err)
@@ -152,7 +153,7 @@ func (r *Roster) Servers(ctx context.Context) (*Servers, error) {
 
 // poll returns the next snapshot. A server that does not respond stays in it for the grace period.
 func (r *Roster) poll(ctx context.Context) (*Servers, error) {
-	conn, err := r.options.Connect(ctx)
+	conn, urls, err := r.options.Connect(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -161,8 +162,14 @@ func (r *Roster) poll(ctx context.Context) (*Servers, error) {
 	defer lease.Release()
 
 	next := &Servers{connection: r.options.Connection, conn: conn, members: map[string]member{}}
+	next.address = addressOf(urls, conn.Opts.Url)
+	previous := r.servers
+	if !next.address.matches(previous.address) { // the NatsConnection may lead to another cluster now
+		previous = &Servers{}
+	}
+
 	now := time.Now()
-	for name, known := range r.servers.members {
+	for name, known := range previous.members {
 		if r.err != nil { // the servers had no chance to respond while the connection was down
 			known.lastSeen = now
 		}
@@ -178,11 +185,13 @@ func (r *Roster) poll(ctx context.Context) (*Servers, error) {
 		expected = max(expected, stats.Stats.ActiveServers)
 		return next.isOverfull() || (next.Len() >= expected && len(next.Silent()) == 0)
 	})
-	next.inherit(r.earlier, now)
+	if previous.Len() == 0 {
+		next.inherit(r.LastKnown(), now)
+	}
 	if next.isOverfull() {
 		err = errTooManyServers
 	}
-	if err == nil && !maps.Equal(next.processes(), r.servers.processes()) {
+	if err == nil && !maps.Equal(next.processes(), previous.processes()) {
 		err = next.findCacheResolvers(ctx)
 	}
 	if err != nil {
@@ -205,9 +214,9 @@ func (s *Servers) put(name string, server member) {
 
 func (s *Servers) isOverfull() bool { return s.size > maxRosterBytes }
 
-// inherit adds the missing members of earlier, which may be nil, if both snapshots have a process in common.
+// inherit adds the missing members of earlier, if both snapshots have a process in common.
 func (s *Servers) inherit(earlier *Servers, now time.Time) {
-	if earlier == nil || !s.IncludesAny(earlier.IDs(earlier.Len())) {
+	if !s.includesAny(earlier.ids(earlier.Len())) {
 		return
 	}
 

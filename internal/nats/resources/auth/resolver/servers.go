@@ -24,6 +24,7 @@ import (
 type Servers struct {
 	connection types.NamespacedName
 	conn       *nats.Conn
+	address    address
 	members    map[string]member
 	// size estimates the memory of the members, in bytes.
 	size int
@@ -38,8 +39,8 @@ func (s *Servers) Len() int { return len(s.members) }
 // idLength is the length of a server ID, which is a public key.
 const idLength = 56
 
-// IDs returns the first IDs of the known processes, in order.
-func (s *Servers) IDs(limit int) []string {
+// ids returns the first IDs of the known processes, in order.
+func (s *Servers) ids(limit int) []string {
 	ids := sets.New[string]()
 	for _, server := range s.members {
 		if server.id != "" && len(server.id) <= idLength {
@@ -49,9 +50,9 @@ func (s *Servers) IDs(limit int) []string {
 	return sets.List(ids)[:min(ids.Len(), limit)]
 }
 
-// IncludesAny reports whether a known process has one of the IDs.
-func (s *Servers) IncludesAny(ids []string) bool {
-	return sets.New(s.IDs(s.Len())...).HasAny(ids...)
+// includesAny reports whether a known process has one of the IDs.
+func (s *Servers) includesAny(ids []string) bool {
+	return sets.New(s.ids(s.Len())...).HasAny(ids...)
 }
 
 // MaxPayload returns the size of the largest JWT that can be pushed, in bytes.
