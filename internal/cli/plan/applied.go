@@ -14,8 +14,8 @@ import (
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 )
 
-// applied reads the resources as they are after the commit, so that they count together. It shows no edit of a
-// NatsConnection by name, and nothing may connect to a GarageCluster that it returns: plan runs before any review.
+// applied reads the resources as they are after the commit, so that they count together. It refuses to get an edited
+// NatsConnection, and nothing may connect to a GarageCluster that it returns: plan runs before any review.
 type applied struct{ stored }
 
 func (p Planner) applied(self client.Object) applied {

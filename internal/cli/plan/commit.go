@@ -127,7 +127,7 @@ func (c commit) edit(stored client.Object) {
 		configMap.Data = merged(configMap.Data, planned.Data)
 	case *corev1.Namespace:
 		stored.SetLabels(merged(stored.GetLabels(), planned.Labels))
-	case *natsv1beta1.NatsOperatorTrust, *natsv1beta1.NatsAccountTrust:
+	case *natsv1beta1.NatsOperatorTrust, *natsv1beta1.NatsAccountTrust, *natsv1beta1.NatsConnection:
 		overwrite(stored, planned)
 	}
 }
@@ -169,7 +169,7 @@ func (c commit) CreatesAccount(ctx context.Context, key client.ObjectKey) bool {
 	if len(c.objects) == 0 {
 		return false
 	}
-	if _, err := c.get(ctx, key, connection); err != nil {
+	if _, err := c.get(ctx, key, connection); err != nil || c.checkUnedited(connection) != nil {
 		return false
 	}
 
@@ -253,13 +253,18 @@ func (o overlay) Get(ctx context.Context, key client.ObjectKey, into client.Obje
 		return err
 	}
 
+	connection, isConnection := into.(*natsv1beta1.NatsConnection)
+	if err == nil && isConnection && !o.rendersServers() { // the preview of a cluster does not dial its leaf remotes
+		err = o.commit.checkUnedited(connection)
+	}
+
 	_, isNamespace := into.(*corev1.Namespace) // grants select it by its labels
-	if err == nil && (isNamespace || o.rendersServers()) {
+	if err == nil && (isNamespace || isConnection || o.rendersServers()) {
 		o.commit.edit(into)
 	}
 
 	isNew, err := o.commit.complete(key, into, err)
-	if connection, isConnection := into.(*natsv1beta1.NatsConnection); isNew && isConnection {
+	if isNew && isConnection {
 		return o.commit.checkMayDial(ctx, connection)
 	}
 	return err

@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -20,9 +19,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/discard"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
 )
@@ -60,17 +56,8 @@ func (p Planner) predictFromResources(ctx context.Context, object *Object, accep
 		return
 	}
 
-	switch accepted := accepted.(type) {
-	case *natsjetstream.NatsStream:
-		object.Steps.Note(preview.Blocked, p.describeConflict(ctx, accepted))
-		object.Steps = append(object.Steps, estimateLoss(object.stored, accepted)...)
-	case *natsjetstream.NatsKeyValue, *natsjetstream.NatsObjectStore:
-		object.Steps = append(object.Steps, estimateLoss(object.stored, accepted)...)
-	case *garagev1beta1.GarageBucket:
-		isRule := func(change string) bool { return strings.HasPrefix(change, "spec.lifecycle.") }
-		if slices.ContainsFunc(object.Changes, isRule) && accepted.Spec.Lifecycle != nil {
-			object.Steps.Note(preview.Unknown, "The change of spec.lifecycle can expire stored objects.")
-		}
+	if stream, isStream := accepted.(*natsjetstream.NatsStream); isStream {
+		object.Steps.Note(preview.Blocked, p.describeConflict(ctx, stream))
 	}
 
 	if !object.Steps.Has(preview.Blocked, preview.Create, preview.Adopt, preview.Update) {
@@ -149,47 +136,4 @@ func (p Planner) describeConflict(ctx context.Context, stream *natsjetstream.Nat
 		}
 	}
 	return ""
-}
-
-// estimateLoss returns what the edit of a stream or bucket discards according to its status. If the status cannot show
-// that, it names the fields that would discard something from a full stream. stored can be nil.
-func estimateLoss(stored, accepted client.Object) (steps preview.Steps) {
-	if stored == nil {
-		return nil
-	}
-
-	before := managed.View(stored)
-	current, oldErr := before.Declared()
-	declared, err := managed.View(accepted).Declared()
-	if err != nil {
-		return preview.Only(preview.Blocked, err.Error())
-	}
-	if oldErr != nil || !before.IsApplied() { // the stored spec does not describe the server
-		return nil
-	}
-
-	server := before.Status.Server
-	current = current.With(config.Config{"name": before.Spec.ServerName()}).WithInt("num_replicas", server.ReplicaCount)
-	desired := config.Merge(current, declared) // a removed field is not reset if that discards anything
-	reported := &jsapi.Info{Config: current, State: jsapi.State{Messages: server.Messages}}
-	if server.Bytes != nil {
-		reported.State.Bytes = server.Bytes.Value()
-	}
-
-	counted := current
-	for _, field := range []string{"max_msgs", "max_bytes", "num_replicas"} {
-		counted = counted.WithInt(field, desired.Int(field))
-	}
-	known := discard.StreamUpdate(reported, counted.With(config.Config{"discard": desired["discard"]}), nil)
-	steps.Discard("the spec changes "+before.Spec.FieldNames(known.Fields)+" (counted from the status)", known.Loss)
-
-	const plenty = 1 << 50
-	full := &jsapi.Info{Config: current, Time: time.Now(), State: jsapi.State{Messages: plenty, Bytes: plenty}}
-	possible := slices.DeleteFunc(discard.StreamUpdate(full, desired, nil).Fields, func(field string) bool {
-		return slices.Contains(known.Fields, field)
-	})
-	if len(possible) > 0 {
-		steps.Note(preview.Unknown, "The change of "+before.Spec.FieldNames(possible)+" can discard stored messages.")
-	}
-	return steps
 }

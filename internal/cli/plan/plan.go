@@ -254,6 +254,7 @@ func (p Planner) predict(ctx context.Context, object *Object, accepted client.Ob
 		object.Steps = preview.Only(preview.Unknown, err.Error())
 	}
 
+	object.Steps = append(object.Steps, p.estimateLoss(ctx, object, accepted)...)
 	p.checkGrants(ctx, object, accepted)
 	if denied := takeDenials(object); len(denied) > 0 {
 		p.predictFromResources(ctx, object, accepted, denied)
@@ -266,6 +267,7 @@ func (p Planner) predict(ctx context.Context, object *Object, accepted client.Ob
 		object.Steps = append(defaultSteps(*object), object.Steps...)
 	}
 	object.Steps = append(object.Steps, p.previewAddresses(ctx, object, accepted)...)
+	object.Steps = append(object.Steps, p.previewConnection(ctx, object, accepted)...)
 	object.Steps = append(object.Steps, p.previewSystemConnection(ctx, accepted)...)
 	object.Steps.Note(preview.Info, p.describeIsolation(ctx, accepted))
 	object.Steps.Note(preview.Caution, cautionOf(accepted))

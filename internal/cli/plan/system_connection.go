@@ -134,17 +134,21 @@ func (p Planner) describeChangedConnection(ctx context.Context, operator *natsau
 	stored := &natsauth.NatsOperator{}
 	_ = p.Session.Get(ctx, client.ObjectKeyFromObject(operator), stored) // a new one has reached no server
 	next, isNamed := refs.SystemConnectionOf(operator)
-	isNext := func(known natsauth.SystemConnection) bool {
-		return known.Namespace == next.Namespace && known.Name == next.Name
-	}
-
-	known := stored.Status.SystemConnections
 	isSame := stored.Spec.SystemConnectionRef == operator.Spec.SystemConnectionRef
-	if isSame || len(known) == 0 || (isNamed && slices.ContainsFunc(known, isNext)) {
+	if isSame || len(stored.Status.SystemConnections) == 0 || (isNamed && hasUsed(stored, next.ObjectKey)) {
 		return ""
 	}
-	return "The system connection changes. Unless it reaches the same servers, revocations stay incomplete until you " +
-		"give up the earlier servers with the annotation " + natsauth.AnnotationAcceptRevocationLoss + "."
+	return changedSystemConnection
+}
+
+const changedSystemConnection = "The system connection changes. Unless it reaches the same servers, revocations stay " +
+	"incomplete until you give up the earlier servers with the annotation " + natsauth.AnnotationAcceptRevocationLoss + "."
+
+// hasUsed reports whether the status of a NatsOperator lists the connection.
+func hasUsed(operator *natsauth.NatsOperator, connection client.ObjectKey) bool {
+	return slices.ContainsFunc(operator.Status.SystemConnections, func(known natsauth.SystemConnection) bool {
+		return known.Namespace == connection.Namespace && known.Name == connection.Name
+	})
 }
 
 // accountsAfterCommit returns the stored NatsAccounts that the user may list, and the planned ones.

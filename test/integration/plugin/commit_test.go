@@ -42,6 +42,14 @@ func TestPlanTakesACommitAsAWhole(t *testing.T) {
 	// An unreviewed manifest must not make the plugin send a stored Secret to a server that the manifest names.
 	f.CreateSecret("login", map[string]string{"token": "abc"})
 	f.expect("plan -f "+f.file(throughNew), cli.ExitUnknown, "does not send Secret login")
+
+	// The same applies to the edit of a connection, whose stored spec says nothing about the new servers.
+	unchanged := manifest("NatsConnection", "demo", fmt.Sprintf("servers: [%q]", address))
+	f.expect("plan -f "+f.file(stream+unchanged), 0, "Create stream ORDERS")
+	edited := strings.Replace(connection, "name: new", "name: demo", 1)
+	f.expect("plan -f "+f.file(edited), cli.ExitUnknown, "the resources that use it are not checked")
+	f.Expect(f.expect("plan -f "+f.file(consumers+stream+edited), cli.ExitUnknown,
+		"not checked, because the input edits NatsConnection demo").stdout).NotTo(gomega.ContainSubstring("Create"))
 }
 
 func TestPlanCautionsAgainstUntestedVersions(t *testing.T) {

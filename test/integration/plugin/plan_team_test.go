@@ -112,8 +112,9 @@ func TestTeamPlansWithTheEditRoles(t *testing.T) {
 	f.expect("plan -f "+f.file(refunds), cli.ExitNo,
 		"Blocked Subject orders.refund overlaps orders.> of NatsStream orders")
 	f.expect("plan -f "+f.file(withSpec(orders, "maxMsgs: 10")), cli.ExitLoss, "90 messages of stream orders")
-	f.expect("plan -f "+f.file(withSpec(orders, "maxAge: 1h")), cli.ExitUnknown, "maxAge can discard stored messages")
-	f.Expect(f.expect("plan -f "+f.file(withSpec(orders, "maxMsgs: 1000")), cli.ExitUnknown, "Update").stdout).
+	f.expect("plan -f "+f.file(withSpec(orders, "maxAge: 1h")), cli.ExitLoss,
+		"an unknown number of messages of stream orders, because the spec changes maxAge")
+	f.Expect(f.expect("plan -f "+f.file(withSpec(orders, "duplicates: 1m")), cli.ExitUnknown, "Update").stdout).
 		NotTo(gomega.ContainSubstring("Discard"))
 
 	f.expect("plan -f "+f.file(manifest("NatsCluster", "own", "version: 2.15.4, replicas: 3")), cli.ExitUnknown,
@@ -185,6 +186,7 @@ func TestDocumentedCIJobRunsWithItsRole(t *testing.T) {
 
 	f.Eventually(job).WithArguments(orders).Should(exitWith(0, "1 unchanged"))
 	f.Expect(job(withSpec(orders, "maxMsgs: 10"))).To(exitWith(cli.ExitLoss))
+	f.Expect(job(withSpec(orders, "maxAge: 1h"))).To(exitWith(cli.ExitLoss))
 	f.Expect(job(withSpec(orders, "maxMessages: 10"))).To(exitWith(cli.ExitNo, "Rejected"))
 	f.Expect(job(orders + manifest("GarageBucket", "data", "clusterRef: {name: garage}"))).
 		To(exitWith(cli.ExitUnknown, fmt.Sprintf("GarageBucket %s/data Create", f.Namespace)))

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/website"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -162,6 +163,16 @@ func (p *previewer) previewSettings() (steps preview.Steps) {
 		steps.Discard(updateCause, updateLoss(p.bucket, p.observed, allowed))
 	}
 	return steps
+}
+
+// PossibleExpiry returns what the edit of a GarageBucket expires from a bucket with one object and one upload. It needs
+// only the two versions of the resource.
+func PossibleExpiry(stored, edited *v1beta1.GarageBucket) loss.Loss {
+	if !hasBucket(stored) {
+		return nil // an adoption that would discard anything is blocked
+	}
+	assumed := adminapi.Bucket{Lifecycle: lifecycle(stored.Spec.Lifecycle), Objects: 1, Uploads: 1}
+	return policy.ExpiryLoss(aliasOf(edited), assumed, lifecycle(edited.Spec.Lifecycle))
 }
 
 // isValidAlias applies those of Garage's rules that the CRD lacks.

@@ -33,6 +33,15 @@ func Record(generation int64, declared, current config.Config) v1beta1.AppliedSp
 // HasRecord reports whether a sync has succeeded and stored the result of Record.
 func HasRecord(applied v1beta1.AppliedSpec) bool { return applied.Generation != 0 }
 
+// WithRecordedLimits returns declared with the numeric limits of the last sync instead of its own.
+func WithRecordedLimits(declared config.Config, applied v1beta1.AppliedSpec) config.Config {
+	for _, field := range limits {
+		value, _ := json.Number(applied.Limits[field]).Int64() // without a record, there is no limit
+		declared = declared.WithInt(field, value)
+	}
+	return declared
+}
+
 func encode(value any) v1beta1.AppliedValue {
 	if text, _ := json.Marshal(value); len(text) <= maxRecorded {
 		return v1beta1.AppliedValue(text)
