@@ -61,6 +61,9 @@ func (p Planner) estimateJetStreamLoss(ctx context.Context, before, after manage
 	}
 
 	current = current.With(config.Config{"name": before.Spec.ServerName()})
+	if before.Status.Ownership.Origin == natsjetstream.OriginCreated {
+		current = before.Spec.Defaults().With(current)
+	}
 	if before.IsConsumer() {
 		return p.estimateConsumerLoss(ctx, after, current, declared)
 	}

@@ -33,6 +33,7 @@ func TestEditThatCanDeleteDataIsALossWithoutTheServers(t *testing.T) {
 		{stream, pending, "maxAge: 3h", "maxAge: 2h", ""},
 		{stream, "", "maxAge: 2h", "maxAge: 1h", ""},
 		{"NatsKeyValue", ready, "history: 5", "history: 1", "an unknown number of messages of stream KV_a"},
+		{"NatsKeyValue", ready + ", ownership: {origin: Created}", "", "maxBytes: 1Mi", ""}, // it rejects new values
 		{consumer, ready, ofLimits, ofLimits + "filterSubject: a", ""},
 		{consumer, ready, ofOther, ofOther + "ackWait: 1m", ""},
 		{consumer, ready, ofOther, ofOther + "filterSubject: a", "an unknown number of messages of stream other"},
