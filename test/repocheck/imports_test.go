@@ -61,7 +61,7 @@ var floors = map[string][]string{
 	},
 	"internal/nats/cluster/": {
 		"controller", "status", "operation", "workload", "member", "replication", "credentials",
-		"reload", "disruption", "step", "observe", "render",
+		"reload", "disruption", "disk", "step", "observe", "render",
 	},
 }
 

@@ -177,7 +177,7 @@ func (c natsCluster) diskIDs(context.Context) (string, error) {
 	const problem = "These servers can start on another disk unchecked, so only a loss of messages would reveal it"
 	return c.podsWith(problem, func(pod *corev1.Pod) bool {
 		isRunning := pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil
-		return isRunning && !observe.Server{Pod: pod}.IsBoundToDisk()
+		return isRunning && !observe.Server{Pod: pod}.StoreReport().IsBound
 	})
 }
 

@@ -12,10 +12,6 @@ import (
 const (
 	// ContentsKey is the key in a server's ConfigMap of the Contents that a copy of its volume must have, as JSON.
 	ContentsKey = "expected-contents"
-	// CompleteRecord is in the termination message of the init container if the volume has those contents.
-	CompleteRecord = "[complete]"
-	// PartialRecord is in that message if the volume lacks some of them.
-	PartialRecord = "[partial]"
 
 	// KeyDir is where an encrypted server's secret settings are mounted.
 	KeyDir = "/etc/nats-extra-config"

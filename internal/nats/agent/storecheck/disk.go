@@ -21,12 +21,6 @@ const (
 	VolumeDir = "/data"
 	// RetiredKey is the key in a server's ConfigMap of the comma-separated IDs of the disks on which it must not start.
 	RetiredKey = "retired-disks"
-	// RetiredRecord ends the output of the init container if it has found such a disk.
-	RetiredRecord = "[retired-disk]"
-	// UsedRecord is in the termination message of the init container if a server has run on the disk before.
-	UsedRecord = "[used-disk]"
-	// BoundRecord is in that message if the Pod's server cannot start on another disk.
-	BoundRecord = "[bound]"
 
 	// idFile is in VolumeDir. nats-server would take it for an account if it were in the store.
 	idFile   = "disk-id"
@@ -36,18 +30,9 @@ const (
 )
 
 var (
-	validID    = regexp.MustCompile(`^[A-Z2-7]{16}$`)
-	diskRecord = regexp.MustCompile(`\bdisk=([A-Z2-7]{16})\b`)
-	unbound    = regexp.MustCompile(`Could not write pidfile: .*: no such file or directory`)
+	validID = regexp.MustCompile(`^[A-Z2-7]{16}$`)
+	unbound = regexp.MustCompile(`Could not write pidfile: .*: no such file or directory`)
 )
-
-// ParseDiskID returns the ID of the disk in the termination message of the init container, or "".
-func ParseDiskID(message string) string {
-	if found := diskRecord.FindStringSubmatch(message); found != nil {
-		return found[1]
-	}
-	return ""
-}
 
 // identifyDisk returns the ID of the disk at volume, or "" if it cannot have one. The disk gets a new ID if it has
 // none, or if it looks unused, because the files were deleted around the ID.

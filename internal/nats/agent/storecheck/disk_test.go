@@ -25,7 +25,7 @@ func TestDiskKeepsItsIDUntilItIsErasedAndIsRefusedOnceRetired(t *testing.T) {
 		write("data/jetstream/jetstream/$SYS/_js_/_meta_/tav.idx", "")
 		message, err := os.ReadFile(filepath.Join(root, storecheck.ReceiptFile))
 		g.Expect(err).NotTo(gomega.HaveOccurred())
-		return storecheck.ParseDiskID(string(message))
+		return storecheck.ParseReport(0, string(message)).DiskID
 	}
 
 	write("nats.conf", `{"cluster":{},"jetstream":{"store_dir":"/data/jetstream"}}`)

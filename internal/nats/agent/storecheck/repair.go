@@ -17,11 +17,6 @@ const (
 	RequestKey = "repair.json"
 	// AsideDir has the files that repairs have set aside. It is next to the directory that nats-server reads.
 	AsideDir = "set-aside"
-	// ReceiptFile is the container's termination message, with the size of AsideDir, Request.Receipt, Extended and the
-	// ID of the disk.
-	ReceiptFile = "/dev/termination-log"
-	// Extended shows that the image knows Trim and Request.InPlace.
-	Extended = "extended"
 )
 
 // An Action is what a repair does to a volume before the server starts.

@@ -43,7 +43,7 @@ func TestRequestsMoveOnlyTheirFilesOnce(t *testing.T) {
 
 	write(block, "new")
 	g.Expect(run("Rebuild", "S")).To(gomega.Succeed())
-	g.Expect(os.ReadFile(at(ReceiptFile))).To(gomega.BeEquivalentTo("6 1/Rebuild extended disk=\n"))
+	g.Expect(os.ReadFile(at(ReceiptFile))).To(gomega.BeEquivalentTo("6 1/Rebuild disk=\n"))
 	g.Expect(os.ReadFile(at(AsideDir, "1", block))).To(gomega.BeEquivalentTo("old"))
 
 	others = append(others, filepath.Join(AsideDir, "cancelled", block))

@@ -17,7 +17,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
@@ -40,24 +39,13 @@ type RefusalError struct {
 // IsStandalone reports whether a standalone server wrote the volume.
 func (e *RefusalError) IsStandalone() bool { return e.SystemAccount == "" }
 
-// Error implements error. It ends with the record that Parse reads.
+// Error implements error. It ends with the record that ParseReport reads.
 func (e *RefusalError) Error() string {
 	text := "the volume has another system account; restore it"
 	if e.IsStandalone() {
 		text = "the volume has the streams of a standalone server; restore spec.replicas"
 	}
 	return text + " or bind another volume [store-account=" + e.SystemAccount + "]"
-}
-
-// record is how the init container passes its result to the controller, which can have another version.
-var record = regexp.MustCompile(`\[store-account=(\S{0,128})\]`)
-
-// Parse returns the refusal in the output of the init container, or nil.
-func Parse(output string) *RefusalError {
-	if found := record.FindStringSubmatch(output); found != nil {
-		return &RefusalError{SystemAccount: found[1]}
-	}
-	return nil
 }
 
 // Check returns an error unless a server can start with the configuration file. It then carries out the Request next
@@ -140,19 +128,19 @@ func Check(ctx context.Context, root, configFile string) error {
 	streams := scrub.Store{Dir: store, Keys: scrub.ParseKeys(settings)}
 	advanceAll(ctx, filepath.Join(configDir, AdvanceKey), streams, system)
 
-	receipt := fmt.Appendln(nil, sizeOf(filepath.Join(dir, AsideDir)), request.Receipt(), Extended, "disk="+disk)
+	report := Report{DiskID: disk, Receipt: request.Receipt(), AsideBytes: sizeOf(filepath.Join(dir, AsideDir))}
 	if disk != "" && isUsed {
-		result := compareContents(ctx, filepath.Join(configDir, ContentsKey), streams)
-		receipt = fmt.Appendln(receipt, UsedRecord+result)
+		report.IsUsed = true
+		report.Comparison = compareContents(ctx, filepath.Join(configDir, ContentsKey), streams)
 	}
 
 	if err := bindToDisk(root, config.PIDFile, config.JetStream.StoreDir, disk); err != nil {
 		slog.WarnContext(ctx, "A restart of the container will not check the disk", "error", err)
 	} else {
-		receipt = fmt.Appendln(receipt, BoundRecord)
+		report.IsBound = true
 	}
 
-	_ = os.WriteFile(filepath.Join(root, ReceiptFile), receipt, 0o600) // the controller reports a missing receipt
+	_ = os.WriteFile(filepath.Join(root, ReceiptFile), report.encode(), 0o600) // the controller reports a missing receipt
 	return nil
 }
 

@@ -65,9 +65,9 @@ func TestCheck(t *testing.T) {
 		}
 
 		err := storecheck.Check(t.Context(), root, "/nats.conf")
-		got := storecheck.Parse(fmt.Sprintln("program:", err))
+		got := storecheck.ParseReport(1, fmt.Sprintln("program:", err)).Refusal
 		if !cmp.Equal(got, tc.want) {
-			t.Errorf("%s: storecheck.Parse() = %v, want %v", name, got, tc.want)
+			t.Errorf("%s: refusal = %v, want %v", name, got, tc.want)
 		}
 		if succeeded := err == nil; succeeded != (got == nil) {
 			t.Errorf("%s: err = %v, want success: %t", name, err, got == nil)

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disk"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
@@ -151,6 +152,7 @@ func (r *reconciliation) finish(ctx context.Context, out outcome.Outcome) (recon
 
 // writeStatus writes the status if it changed, and updates the metrics.
 func (r *reconciliation) writeStatus(ctx context.Context, report status.Report) error {
+	report.Disks = disk.Decide(r.snap) // for each write, because an earlier one may have journalled a change
 	next := status.Build(report, r.Clock.Now())
 	key := client.ObjectKeyFromObject(r.cluster)
 	defer func() {
@@ -192,10 +194,10 @@ func (r *reconciliation) writeStatus(ctx context.Context, report status.Report) 
 // have lost more with its old one.
 func describeDiskChanges(cluster *v1beta1.NatsCluster, next v1beta1.NatsClusterStatus) (messages []string) {
 	var described []string
-	for _, disk := range next.MessageLoss.Disks {
-		if !equality.Semantic.DeepEqual(&disk, damage.LostDiskOf(cluster.Status.MessageLoss, disk.Server)) {
-			messages = append(messages, damage.DescribeDisk(disk))
-			described = append(described, disk.Server)
+	for _, gone := range next.MessageLoss.Disks {
+		if !equality.Semantic.DeepEqual(&gone, damage.LostDiskOf(cluster.Status.MessageLoss, gone.Server)) {
+			messages = append(messages, damage.DescribeDisk(gone))
+			described = append(described, gone.Server)
 		}
 	}
 
@@ -216,8 +218,8 @@ func describeDiskChanges(cluster *v1beta1.NatsCluster, next v1beta1.NatsClusterS
 
 func lostContents(lost v1beta1.MessageLoss) map[string]string {
 	byServer := map[string]string{}
-	for _, disk := range lost.Disks {
-		byServer[disk.Server] = damage.DescribeContents(disk)
+	for _, gone := range lost.Disks {
+		byServer[gone.Server] = damage.DescribeContents(gone)
 	}
 	return byServer
 }

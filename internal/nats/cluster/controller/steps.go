@@ -114,6 +114,7 @@ func (r *reconciliation) observeServers(ctx context.Context) {
 	r.report.Servers = r.snap.Servers
 	r.report.Settled = r.snap.Settled
 	r.report.Stranded = r.snap.Stranded
+	r.report.JournalledDisks = r.snap.Disks
 	r.report.DeadNodes = r.snap.Known().CheckNodesAlive(ctx, r.Live, r.Clock.Now())
 
 	r.damage = r.memory.damage.Observe(r.snap, r.Clock.Now())

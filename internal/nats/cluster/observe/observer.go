@@ -77,7 +77,7 @@ func (o *Observer) withPVCs(ctx context.Context, read fact.Fact[Servers]) fact.F
 
 func (o *Observer) snapshot(ctx context.Context, read fact.Fact[Servers]) Snapshot {
 	servers, _ := read.Get()
-	snap := Snapshot{Cluster: o.Cluster, Servers: read, Settled: o.Check(ctx, servers)}
+	snap := Snapshot{Cluster: o.Cluster, Servers: read, Settled: o.Check(ctx, servers), Disks: JournalledDisks(o.Cluster)}
 	snap.Stranded = o.findStranded(ctx, snap)
 	return snap
 }

@@ -122,9 +122,9 @@ func (s Server) PVCLabelled(cluster string) bool {
 	return s.PVC != nil && s.PVC.Labels[v1beta1.LabelCluster] == cluster && s.PVC.Labels[v1beta1.LabelServer] == s.Name
 }
 
-// HasRecordedPVC reports whether the server's PVC is the one of its disk in the status, and is not being deleted.
-func (s Server) HasRecordedPVC(cluster *v1beta1.NatsCluster) bool {
-	return s.PVC != nil && !s.PVCTerminating() && string(s.PVC.UID) == LastSeen(cluster, s.Name).Disk.VolumeUID
+// HasRecordedPVC reports whether the server's PVC is the one of its disk in Disks, and is not being deleted.
+func (s Snapshot) HasRecordedPVC(server Server) bool {
+	return server.PVC != nil && !server.PVCTerminating() && string(server.PVC.UID) == s.Disks[server.Name].VolumeUID
 }
 
 // gateProvided waits for the user to recreate, fill and adopt the PVC of a server that is scaled to zero.
@@ -138,10 +138,9 @@ func (s Snapshot) CheckPVCProvided(server Server) wait.Wait {
 	}
 
 	cluster := s.Cluster
-	seen := LastSeen(cluster, server.Name)
-	hadData := seen.Version != "" && seen.Disk.VolumeUID != ""
+	hadData := LastSeen(cluster, server.Name).Version != "" && s.Disks[server.Name].VolumeUID != ""
 	isAdopted := server.PVCLabelled(cluster.Name) && !server.PVCTerminating()
-	if !hadData || isAdopted || server.HasRecordedPVC(cluster) {
+	if !hadData || isAdopted || s.HasRecordedPVC(server) {
 		return wait.Wait{}
 	}
 

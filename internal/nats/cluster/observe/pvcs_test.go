@@ -37,7 +37,7 @@ func TestStoppedServerAwaitsTheAdoptionOfANewPVC(t *testing.T) {
 			server.PVC = &corev1.PersistentVolumeClaim{ObjectMeta: *tc.pvc}
 		}
 
-		got := Snapshot{Cluster: cluster}.CheckPVCProvided(server)
+		got := Snapshot{Cluster: cluster, Disks: JournalledDisks(cluster)}.CheckPVCProvided(server)
 
 		if got.Blocks() != tc.blocks {
 			t.Errorf("%s: blocks = %t, want %t", name, got.Blocks(), tc.blocks)

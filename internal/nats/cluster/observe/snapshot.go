@@ -22,6 +22,17 @@ type Snapshot struct {
 	Settled settled.Verdict
 	// Stranded is what exists only on the servers that are down. It is unknown while none is.
 	Stranded fact.Fact[settled.Stranded]
+	// Disks has each server's disk according to the last journalled verdict of package disk.
+	Disks map[string]v1beta1.DiskStatus
+}
+
+// JournalledDisks returns the value of Snapshot.Disks.
+func JournalledDisks(cluster *v1beta1.NatsCluster) map[string]v1beta1.DiskStatus {
+	disks := map[string]v1beta1.DiskStatus{}
+	for _, server := range cluster.Status.Servers {
+		disks[server.Name] = server.Disk
+	}
+	return disks
 }
 
 // Known returns the servers, or none if they could not be read.
@@ -144,6 +155,19 @@ func (s Server) NeverStarted() bool {
 	hasOlderPVC := s.PVC != nil && s.StatefulSet != nil && s.PVC.CreationTimestamp.Before(&s.StatefulSet.CreationTimestamp)
 	retained := s.History().HasData() || hasOlderPVC
 	return (s.Pod != nil || s.PodRefused()) && !s.HasRun() && !retained
+}
+
+// VolumeUID identifies the server's JetStream storage, or returns "" if it has none.
+func (s Snapshot) VolumeUID(server Server) string {
+	switch {
+	case s.Cluster.Spec.JetStream == nil || server.StatefulSet == nil || server.Pod == nil:
+		return ""
+	case len(server.StatefulSet.Spec.VolumeClaimTemplates) == 0:
+		return string(server.Pod.UID)
+	case server.PVC != nil:
+		return string(server.PVC.UID)
+	}
+	return ""
 }
 
 // HasUnusedVolume reports whether nothing shows that a server has run on the server's PVC.

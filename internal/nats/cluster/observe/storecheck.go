@@ -2,9 +2,7 @@ package observe
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -29,67 +27,30 @@ func (s Server) storeCheck() corev1.ContainerStatus {
 // StoreCheckStuck reports whether the check of the volume keeps the server from starting.
 func (s Server) StoreCheckStuck() bool { return pods.CannotStart(s.storeCheck()) }
 
-// RefusedStore returns what the Pod found on its volume, if it refuses to start on it.
-func (s Server) RefusedStore() *storecheck.RefusalError {
+// StoreReport returns what the Pod has found on its volume. A refusal stays while the check runs again.
+func (s Server) StoreReport() storecheck.Report {
 	status := s.storeCheck()
 	exit := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
-	if exit != nil && exit.ExitCode != 0 {
-		return storecheck.Parse(exit.Message)
+	if exit == nil || (exit.ExitCode == 0 && status.State.Terminated == nil) {
+		return storecheck.Report{}
 	}
-	return nil
-}
-
-// AcceptedStore reports whether the Pod has checked its volume and starts on it.
-func (s Server) AcceptedStore() bool {
-	exit := s.storeCheck().State.Terminated
-	return exit != nil && exit.ExitCode == 0
+	return storecheck.ParseReport(exit.ExitCode, exit.Message)
 }
 
 // AwaitsStoreCheck reports whether the Pod checks its volume, but its status has no result. The server can answer
 // before the kubelet has reported that.
 func (s Server) AwaitsStoreCheck() bool {
-	return s.Pod != nil && render.StoreCheckImage(s.Pod.Spec) != "" && !s.AcceptedStore()
-}
-
-// DiskID returns the ID of the disk on which the Pod has started, or "" if that is unknown.
-func (s Server) DiskID() string {
-	if !s.AcceptedStore() {
-		return ""
-	}
-	return storecheck.ParseDiskID(s.storeCheck().State.Terminated.Message)
-}
-
-// FoundUsedDisk reports whether the Pod has started on a disk on which a server had run before.
-func (s Server) FoundUsedDisk() bool {
-	return s.AcceptedStore() && strings.Contains(s.storeCheck().State.Terminated.Message, storecheck.UsedRecord)
-}
-
-// FoundCompleteCopy reports whether the Pod has found everything that the server had stored before the user stopped it.
-// known is false if it could not compare that.
-func (s Server) FoundCompleteCopy() (isComplete, known bool) {
-	if !s.AcceptedStore() {
-		return false, false
-	}
-
-	message := s.storeCheck().State.Terminated.Message
-	isComplete = strings.Contains(message, storecheck.CompleteRecord)
-	return isComplete, isComplete || strings.Contains(message, storecheck.PartialRecord)
+	return s.Pod != nil && render.StoreCheckImage(s.Pod.Spec) != "" && !s.StoreReport().IsAccepted
 }
 
 // RestartedSinceStoreCheck reports whether the nats container has restarted since the Pod checked its disk. The kubelet
 // runs init containers again after a reboot, but not for a restart of one container, which mounts a host path anew.
 func (s Server) RestartedSinceStoreCheck() bool {
 	status := s.container()
-	if !s.AcceptedStore() || status == nil || status.LastTerminationState.Terminated == nil {
+	if !s.StoreReport().IsAccepted || status == nil || status.LastTerminationState.Terminated == nil {
 		return false
 	}
 	return !status.LastTerminationState.Terminated.StartedAt.Before(&s.storeCheck().State.Terminated.FinishedAt)
-}
-
-// IsBoundToDisk reports whether the Pod's server can run only on the disk with the DiskID. Otherwise a restart of its
-// container can have mounted another.
-func (s Server) IsBoundToDisk() bool {
-	return s.AcceptedStore() && strings.Contains(s.storeCheck().State.Terminated.Message, storecheck.BoundRecord)
 }
 
 // FoundOtherDisk reports whether the nats container does not start, because its disk is not the one that the Pod has
@@ -104,7 +65,7 @@ func (s Server) FoundOtherDiskAfter(delay time.Duration) bool {
 
 func (s Server) lastExitOnOtherDisk() *corev1.ContainerStateTerminated {
 	status := s.container()
-	if !s.AcceptedStore() || status == nil || status.State.Running != nil {
+	if !s.StoreReport().IsAccepted || status == nil || status.State.Running != nil {
 		return nil
 	}
 
@@ -113,27 +74,6 @@ func (s Server) lastExitOnOtherDisk() *corev1.ContainerStateTerminated {
 		return nil
 	}
 	return exit
-}
-
-// RefusedRetiredDisk reports whether the Pod does not start, because it has found an earlier disk of the server.
-func (s Server) RefusedRetiredDisk() bool {
-	status := s.storeCheck()
-	exit := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
-	return exit != nil && exit.ExitCode != 0 && strings.Contains(exit.Message, storecheck.RetiredRecord)
-}
-
-// RepairReceipt returns the storecheck.Request.Receipt of the request that the Pod has carried out, if any, and the
-// size of the files that are set aside on its volume.
-func (s Server) RepairReceipt() (receipt string, bytes int64) {
-	if s.AcceptedStore() {
-		_, _ = fmt.Sscan(s.storeCheck().State.Terminated.Message, &bytes, &receipt) // both are optional
-	}
-	return receipt, bytes
-}
-
-// HasExtendedRepairs reports whether the Pod's init container can trim a replica, and rebuild one in place.
-func (s Server) HasExtendedRepairs() bool {
-	return s.AcceptedStore() && strings.Contains(s.storeCheck().State.Terminated.Message, storecheck.Extended)
 }
 
 var corruptMeta = regexp.MustCompile(`\[FTL\] Can't start JetStream: raft: .*(corrupt|could not load)`)

@@ -46,12 +46,6 @@ func reportsLastOutput(pod corev1.PodSpec) bool {
 	return containerNamed(pod, containerNATS).TerminationMessagePolicy == corev1.TerminationMessageFallbackToLogsOnError
 }
 
-// MountsPIDFile reports whether the Pod has the mount of MountPIDFile.
-func MountsPIDFile(pod corev1.PodSpec) bool {
-	mounts := podspec.Container(pod.InitContainers, storecheck.Command).VolumeMounts
-	return slices.ContainsFunc(mounts, func(mount corev1.VolumeMount) bool { return mount.Name == volumePID })
-}
-
 // MountChartResolver lets the init container of AddStoreCheck copy the account JWTs from the Helm chart's PVC.
 func MountChartResolver(pod *corev1.PodSpec, claim string) {
 	const volume = "chart-resolver"

@@ -239,7 +239,7 @@ func serverRemedies(r Report, names []string) []wait.Remedy {
 			"kubectl", "describe", "statefulset", server.Name, "-n", namespace)}
 	case server.LacksStorageClass():
 		return storageClassRemedies(r)
-	case server.RefusedRetiredDisk() && server.PVC != nil:
+	case server.StoreReport().IsRetired && server.PVC != nil:
 		return retiredDiskRemedies(r, server)
 	case server.FoundOtherDisk():
 		return []wait.Remedy{wait.Do("Its disk has changed since the Pod started. Mount the previous one again, or "+

@@ -27,7 +27,7 @@ func withInventory(r Report, server observe.Server, entry v1beta1.ServerStatus) 
 	if isEmpty && !server.CheckDowngrade().Blocks() {
 		entry.UnreplicatedStreams = nil
 		entry.UnreplicatedConsumers = nil
-		entry.InventoryVolumeUID = volumeUID(r, server)
+		entry.InventoryVolumeUID = r.snapshot().VolumeUID(server)
 	}
 	return r.snapshot().WithStranded(server, entry)
 }
@@ -40,7 +40,8 @@ func withReported(r Report, server observe.Server, entry v1beta1.ServerStatus) v
 
 	isComplete := r.snapshot().Reports(server.Name) && reported.Health.Unlisted == "" && server.IsServing()
 	// A stream that was given more replicas exists only here until they have caught up.
-	mayBeCopying := !r.Settled.Settled && observe.LastSeen(r.Cluster, server.Name).VolumeUID == volumeUID(r, server)
+	hasSameVolume := observe.LastSeen(r.Cluster, server.Name).VolumeUID == r.snapshot().VolumeUID(server)
+	mayBeCopying := !r.Settled.Settled && hasSameVolume
 	if !isComplete || mayBeCopying {
 		streams = slices.Concat(streams, entry.UnreplicatedStreams)
 	}

@@ -168,7 +168,7 @@ func TestStoreThatIsErasedAroundItsID(t *testing.T) {
 
 func TestCheckedDiskIsNotLostWithOneStream(t *testing.T) {
 	checked := onDisk("pvc", oldDisk)
-	longUp := editProcess(func(process *settled.ServerFacts) { process.Uptime = podStatusDelay })
+	longUp := editProcess(func(process *settled.ServerFacts) { process.Uptime = time.Minute })
 	status := Build(healthy(checked, storingStreamOne, inProcess("old", fiveValues)), now)
 
 	status = Build(healthy(following(status), checked, inProcess("new", recreated), longUp), now)

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/accounts"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/leafrevocation"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disk"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/isolation"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/links"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/zones"
@@ -59,8 +60,11 @@ type Report struct {
 	Rendered *render.Output
 	// Servers holds the Kubernetes objects of each server.
 	Servers fact.Fact[observe.Servers]
-	// Stranded is that of observe.Snapshot.
-	Stranded fact.Fact[settled.Stranded]
+	// Stranded and JournalledDisks are those of observe.Snapshot.
+	Stranded        fact.Fact[settled.Stranded]
+	JournalledDisks map[string]v1beta1.DiskStatus
+	// Disks has the new verdict on each server's disk.
+	Disks map[string]disk.Verdict
 	// DeadNodes is the result of observe.Servers.CheckNodesAlive.
 	DeadNodes []wait.Wait
 	// Zones has the zone of each server.
@@ -218,7 +222,9 @@ func leftoverPVCs(cluster *v1beta1.NatsCluster, servers observe.Servers) (names 
 }
 
 func (r Report) snapshot() observe.Snapshot {
-	return observe.Snapshot{Cluster: r.Cluster, Servers: r.Servers, Settled: r.Settled, Stranded: r.Stranded}
+	return observe.Snapshot{
+		Cluster: r.Cluster, Servers: r.Servers, Settled: r.Settled, Stranded: r.Stranded, Disks: r.JournalledDisks,
+	}
 }
 
 // serversKnown reports whether the servers' objects could be read.
@@ -249,19 +255,6 @@ func whyUnready(r Report, server observe.Server) string {
 	return why
 }
 
-// volumeUID identifies the server's JetStream storage, or returns "" if it has none.
-func volumeUID(r Report, server observe.Server) string {
-	switch {
-	case r.Cluster.Spec.JetStream == nil || server.StatefulSet == nil || server.Pod == nil:
-		return ""
-	case len(server.StatefulSet.Spec.VolumeClaimTemplates) == 0:
-		return string(server.Pod.UID)
-	case server.PVC != nil:
-		return string(server.PVC.UID)
-	}
-	return ""
-}
-
 // serverEntries returns an entry for each existing or planned server. An unresponsive server keeps its last reported
 // values, so an empty version means that it was never seen running.
 func serverEntries(r Report, servers observe.Servers, now time.Time) []v1beta1.ServerStatus {
@@ -276,7 +269,7 @@ func serverEntries(r Report, servers observe.Servers, now time.Time) []v1beta1.S
 	for _, name := range names {
 		server := servers.Get(name)
 		entry := serverEntry(r, name, server)
-		entry = withDisk(r, server, entry, now)
+		entry = withDisk(r, entry, now)
 		entries = append(entries, withInventory(r, server, entry))
 	}
 	return entries
@@ -301,7 +294,7 @@ func serverEntry(r Report, name string, server observe.Server) v1beta1.ServerSta
 	}
 	entry.Version = msgfmt.Truncate(reported.Version, maxVersionLength)
 	entry.ConfigRevision = msgfmt.Truncate(reported.ConfigRevision, maxRevisionLength)
-	entry.VolumeUID = cmp.Or(volumeUID(r, server), entry.VolumeUID)
+	entry.VolumeUID = cmp.Or(r.snapshot().VolumeUID(server), entry.VolumeUID)
 	return entry
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disk"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
@@ -72,6 +73,8 @@ func healthy(changes ...func(*Report)) Report {
 	for _, change := range changes {
 		change(&r)
 	}
+	r.JournalledDisks = observe.JournalledDisks(r.Cluster)
+	r.Disks = disk.Decide(r.snapshot())
 	return r
 }
 

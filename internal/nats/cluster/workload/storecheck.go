@@ -24,15 +24,14 @@ func addStoreChecks(out render.Output, servers observe.Servers, image string) {
 			continue
 		}
 
-		version := observe.ImageTag(wanted.StatefulSet)
-		image := storeCheckImage(server, version, image)
+		image := storeCheckImage(server, observe.ImageTag(wanted.StatefulSet), image)
 		if image == "" {
 			continue
 		}
 
 		render.AddStoreCheck(&spec.Template.Spec, image)
 		// The controller must be able to see that a bound server has found another disk.
-		if !wanted.LogsElsewhere && !keepsUnboundCheck(server, version, image) {
+		if !wanted.LogsElsewhere {
 			render.MountPIDFile(&spec.Template.Spec)
 		}
 		if spec.Template.Annotations[v1beta1.AnnotationEncryptionKey] != "" {
@@ -59,7 +58,7 @@ func storeCheckImage(server observe.Server, version, current string) string {
 	failing := storeCheckFails(server)
 	unchanged := observe.RequestedImageTag(server.StatefulSet) == version
 	reverted := !unchanged && server.History().Version == version
-	refuses := server.RefusedStore() != nil || server.RefusedRetiredDisk()
+	refuses := server.StoreReport().Refusal != nil || server.StoreReport().IsRetired
 	switch {
 	case unchanged && !failing:
 		return render.StoreCheckImage(apply.RequestedPodSpec(server.StatefulSet))
@@ -67,16 +66,6 @@ func storeCheckImage(server observe.Server, version, current string) string {
 		return ""
 	}
 	return current
-}
-
-// keepsUnboundCheck reports whether the server lacks the mount of the PID file, and would restart only to get it.
-func keepsUnboundCheck(server observe.Server, version, image string) bool {
-	template := server.RequestedTemplate()
-	if template == nil || render.MountsPIDFile(template.Spec) {
-		return false
-	}
-	hasNewVersion := server.StatefulSet != nil && observe.RequestedImageTag(server.StatefulSet) != version
-	return render.StoreCheckImage(template.Spec) == image && !hasNewVersion
 }
 
 // storeCheckFails reports whether the check in the server's template may be what keeps it from starting. An admission
@@ -90,7 +79,7 @@ func storeCheckFails(server observe.Server) bool {
 // the system account changes. checkClusterMode reports the volume of a standalone server.
 func checkRefusedStores(in Input, servers observe.Servers) wait.Wait {
 	for _, server := range servers.Existing() {
-		found := server.RefusedStore()
+		found := server.StoreReport().Refusal
 		if !in.NeverReady || found == nil || found.IsStandalone() {
 			continue
 		}

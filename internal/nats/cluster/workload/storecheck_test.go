@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -97,35 +98,18 @@ func TestStoreCheckRestartsNoServer(t *testing.T) {
 	}
 }
 
-func TestOnlyANewStoreCheckGetsThePIDFile(t *testing.T) {
-	running := func(version string, edits ...func(*corev1.PodSpec)) func(*observe.Server) {
-		return func(s *observe.Server) {
-			setVersion(version, s.StatefulSet)
-			render.AddStoreCheck(&s.StatefulSet.Spec.Template.Spec, "old")
-			for _, edit := range edits {
-				edit(&s.StatefulSet.Spec.Template.Spec)
-			}
-		}
-	}
-
-	for name, tc := range map[string]struct {
-		server        observe.Server
-		logsElsewhere bool
-		want          bool
-	}{
-		"has a log file":  {server: server(0, bare), logsElsewhere: true, want: false},
-		"new server":      {server: server(0, bare), want: true},
-		"has the mount":   {server: server(0, running("2.15.3", render.MountPIDFile)), want: true},
-		"lacks the mount": {server: server(0, running("2.15.3")), want: false},
-		"another version": {server: server(0, running("2.15.2")), want: true},
-	} {
+func TestStoreCheckGetsThePIDFileUnlessTheServerLogsElsewhere(t *testing.T) {
+	isPIDFile := func(mount corev1.VolumeMount) bool { return mount.Name == "pid" }
+	for _, logsElsewhere := range []bool{false, true} {
 		out := rendered(1)
 		setVersion("2.15.3", out.Servers[0].StatefulSet)
-		out.Servers[0].LogsElsewhere = tc.logsElsewhere
+		out.Servers[0].LogsElsewhere = logsElsewhere
 
-		addStoreChecks(out, observe.Servers{tc.server}, "old")
-		if got := render.MountsPIDFile(out.Servers[0].StatefulSet.Spec.Template.Spec); got != tc.want {
-			t.Errorf("%s: mounts the PID file = %v, want %v", name, got, tc.want)
+		addStoreChecks(out, observe.Servers{server(0, bare)}, "new")
+
+		mounts := out.Servers[0].StatefulSet.Spec.Template.Spec.InitContainers[0].VolumeMounts
+		if got := slices.ContainsFunc(mounts, isPIDFile); got == logsElsewhere {
+			t.Errorf("logs elsewhere = %t: mounts the PID file = %t, want %t", logsElsewhere, got, !logsElsewhere)
 		}
 	}
 }

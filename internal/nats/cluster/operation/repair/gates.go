@@ -73,12 +73,12 @@ func (v view) skipping() consent.Consent {
 // next returns the plan for the present step.
 func (v view) next() repairplan.Plan {
 	server := v.server()
-	receipt, aside := server.RepairReceipt()
+	report := server.StoreReport()
 	in := repairplan.Input{
 		Journal:   *v.journal,
 		Step:      v.step,
 		Groups:    v.Settled.Replicas,
-		Receipt:   receipt,
+		Receipt:   report.Receipt,
 		Accepted:  v.acceptance().Given(),
 		Up:        v.Reports(server.Name),
 		Damage:    replicas.Entries(v.Cluster.Status),
@@ -86,7 +86,6 @@ func (v view) next() repairplan.Plan {
 		Evidence:  damage.CheckEvidence(v.Snapshot, v.journal),
 		Rescanned: !damage.SkipScans(v.Cluster, v.journal).Given() && v.journal.ReusesScans == nil,
 		Forced:    rollout.Force(v.Snapshot, v.step.Server).Given(),
-		Extended:  server.HasExtendedRepairs(),
 		Unsafe: step.First(v.checkSupported(), v.checkServers(), v.checkGroups(), v.checkMetaLog(), v.checkTrim(),
 			v.checkOtherDamage(), v.unschedulable),
 	}
@@ -97,7 +96,7 @@ func (v view) next() repairplan.Plan {
 	if server.PVC != nil {
 		size := server.PVC.Status.Capacity.Storage().Value()
 		usable := size - size/reserveDivisor
-		used := aside + v.Settled.Servers[server.Name].File.Used
+		used := report.AsideBytes + v.Settled.Servers[server.Name].File.Used
 		in.Free = uint64(max(0, usable-used))
 	}
 	return repairplan.Next(in)
@@ -122,10 +121,6 @@ func (v view) checkSupported() wait.Wait {
 	server := v.server()
 	if w := CheckSupported(server); w.Blocks() {
 		return w
-	}
-	if v.step.Action == storecheck.Trim && !server.HasExtendedRepairs() {
-		return gateSupported.Closedf("the init container of %s is too old to trim a replica", server.Name).
-			With(wait.Do("Choose another replica or restore the stream. The container is updated with the next spec.version"))
 	}
 	if version := v.UntestedFormat(server.Name); v.step.Action == storecheck.Trim && version != "" {
 		return gateSupported.Closedf("the files of nats-server %s are untested, so %s cannot be trimmed", version,

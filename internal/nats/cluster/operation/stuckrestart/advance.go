@@ -57,7 +57,7 @@ func decideAdvances(snap observe.Snapshot, server observe.Server) []storecheck.A
 // writeAdvances does not depend on Decide, so that a restart by hand works too.
 func (a Actor) writeAdvances(ctx context.Context, snap observe.Snapshot) error {
 	for _, server := range snap.Known().Existing() {
-		if server.ConfigMap == nil || server.Ephemeral() || !server.AcceptedStore() {
+		if server.ConfigMap == nil || server.Ephemeral() || !server.StoreReport().IsAccepted {
 			continue
 		}
 

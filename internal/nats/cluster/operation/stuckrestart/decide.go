@@ -95,9 +95,9 @@ func mayWriteAgain(snap observe.Snapshot, server observe.Server, volumes Volumes
 // awaitsDiskID reports whether a server that is not bound to its disk has started on an empty one. The earlier disk is
 // retired only once a new Pod has given that one an ID.
 func awaitsDiskID(snap observe.Snapshot, server observe.Server) bool {
-	disk := observe.LastSeen(snap.Cluster, server.Name).Disk
-	lacksID := disk.ChangedAt != nil && disk.ID == "" && server.DiskID() != "" && snap.Cluster.Spec.Replicas > 1
-	return lacksID && server.RestartedSinceStoreCheck() && arePeersHealthy(snap, server)
+	disk := snap.Disks[server.Name]
+	lacksID := disk.ChangedAt != nil && disk.ID == "" && server.StoreReport().DiskID != ""
+	return lacksID && snap.Cluster.Spec.Replicas > 1 && server.RestartedSinceStoreCheck() && arePeersHealthy(snap, server)
 }
 
 func arePeersHealthy(snap observe.Snapshot, server observe.Server) bool {

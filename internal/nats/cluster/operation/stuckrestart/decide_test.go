@@ -154,7 +154,10 @@ func newState() *state {
 
 func (s *state) snapshot() observe.Snapshot {
 	s.verdict.Servers = map[string]settled.ServerFacts{"a": s.processes[0], "b": s.processes[1]}
-	return observe.Snapshot{Cluster: &s.cluster, Servers: fact.Known(observe.Servers(s.servers[:])), Settled: s.verdict}
+	return observe.Snapshot{
+		Cluster: &s.cluster, Servers: fact.Known(observe.Servers(s.servers[:])), Settled: s.verdict,
+		Disks: observe.JournalledDisks(&s.cluster),
+	}
 }
 
 func recorded(uid string) func(*state) {

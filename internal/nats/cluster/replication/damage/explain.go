@@ -278,7 +278,7 @@ func storeOf(r replicas.Replica, snap observe.Snapshot) string {
 	if r.InMemory {
 		return snap.Settled.Servers[r.Server].ID
 	}
-	disk := observe.LastSeen(snap.Cluster, r.Server).Disk
+	disk := snap.Disks[r.Server]
 	return fmt.Sprint(disk.VolumeUID, disk.ChangedAt)
 }
 

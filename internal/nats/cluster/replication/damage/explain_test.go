@@ -111,7 +111,10 @@ func (l *timeline) snapshot() observe.Snapshot {
 		}
 		servers = append(servers, server)
 	}
-	return observe.Snapshot{Cluster: l.cluster, Servers: fact.Known(servers), Settled: settled.Judge(o)}
+	return observe.Snapshot{
+		Cluster: l.cluster, Servers: fact.Known(servers), Settled: settled.Judge(o),
+		Disks: observe.JournalledDisks(l.cluster),
+	}
 }
 
 // observeAfter lets the time pass, observes the stream, and does not write the status.

@@ -152,8 +152,6 @@ type Input struct {
 	// Evidence blocks until the findings support the repair. Rescanned is true if they are from after its request.
 	Evidence  wait.Wait
 	Rescanned bool
-	// Extended is true if the server's init container reports storecheck.Extended.
-	Extended bool
 	// Unsafe blocks if the state of the cluster does not allow its restart.
 	Unsafe wait.Wait
 	// Forced is true if the force-step annotation names the step's server.
@@ -367,7 +365,7 @@ func (in Input) canRebuildInPlace() bool {
 		needed += in.Groups[g.GroupReference].On(g.Keep[0]).Bytes
 		freed += in.Groups[g.GroupReference].On(in.Step.Server).Bytes
 	}
-	return in.Rescanned && in.Extended && needed <= in.Free+freed
+	return in.Rescanned && needed <= in.Free+freed
 }
 
 // checkConsumers blocks a step that discards one history of a stream while a consumer may have advanced in it. That

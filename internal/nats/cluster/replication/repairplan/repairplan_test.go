@@ -427,7 +427,6 @@ func TestOnlyTwoVerifiedReplicasAllowARepairInPlace(t *testing.T) {
 		"one is unverified": {change: func(in *Input) { in.Damage[2].Scans = in.Damage[2].Scans[:1] }, want: blocked},
 		"a choice":          {change: func(in *Input) { in.Damage[2].Reason = v1beta1.ReasonFilesDamaged }, want: blocked},
 		"old scans":         {change: func(in *Input) { in.Rescanned = false }, want: blocked},
-		"old image":         {change: func(in *Input) { in.Extended = false }, want: blocked},
 		"another server":    {change: func(in *Input) { in.Journal.Groups[1].Rebuild = []string{"b", "d"} }, want: blocked},
 		"still no room":     {change: func(in *Input) { in.Groups[orders].Replicas[1].Bytes-- }, want: blocked},
 	} {
@@ -436,7 +435,6 @@ func TestOnlyTwoVerifiedReplicasAllowARepairInPlace(t *testing.T) {
 		in.Groups = r.Groups
 		in.Damage = r.Damage
 		in.Rescanned = true
-		in.Extended = true
 		in.Free = 0
 		for i := range in.Damage {
 			in.Damage[i].Scans = []v1beta1.ReplicaScan{{Server: "a", Discards: new(int64)}, {Server: "c", Discards: new(int64)}}
@@ -689,7 +687,6 @@ func TestRepairWithoutRoomScansAgain(t *testing.T) {
 	r := examinedAgo(time.Second, "a", "c")
 	in := input(r, 0, "Fhf")
 	in.Damage = r.Damage
-	in.Extended = true
 	in.Free = 0
 
 	next := Next(in).Journal

@@ -208,7 +208,7 @@ func (a Actor) input(snap observe.Snapshot, entries []v1beta1.DamagedStream, now
 		if server.PVC != nil {
 			member.Created = server.PVC.CreationTimestamp.Time
 		}
-		changed := observe.LastSeen(cluster, server.Name).Disk.ChangedAt
+		changed := snap.Disks[server.Name].ChangedAt
 		if changed != nil && changed.After(member.Created) {
 			member.Created = changed.Time
 		}

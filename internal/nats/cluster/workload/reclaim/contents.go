@@ -3,7 +3,6 @@ package reclaim
 import (
 	"encoding/json"
 
-	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
@@ -21,7 +20,7 @@ type Memory struct {
 func (m *Memory) remember(snap observe.Snapshot) {
 	next := map[string]storecheck.Contents{}
 	for _, server := range snap.Known() {
-		recorded := observe.LastSeen(snap.Cluster, server.Name).Disk.VolumeUID
+		recorded := snap.Disks[server.Name].VolumeUID
 		next[recorded] = m.byVolumeUID[recorded]
 
 		if snap.Reports(server.Name) && server.PVC != nil {
@@ -53,14 +52,14 @@ func withReported(contents storecheck.Contents, snap observe.Snapshot, server ob
 }
 
 // expectedContents returns the next value of storecheck.ContentsKey. It lasts from when the user stops the server, or
-// its PVC is gone, until the server resumes on the same PVC, or the status has judged another.
-func (m *Memory) expectedContents(cluster *v1beta1.NatsCluster, server observe.Server) []byte {
-	isKeptStopped := server.ScaledToZero() && cluster.Spec.Maintenance.IsSuspended()
-	if server.HasRecordedPVC(cluster) && !isKeptStopped {
+// its PVC is gone, until the server resumes on the same PVC, or package disk has judged another.
+func (m *Memory) expectedContents(snap observe.Snapshot, server observe.Server) []byte {
+	isKeptStopped := server.ScaledToZero() && snap.Cluster.Spec.Maintenance.IsSuspended()
+	if snap.HasRecordedPVC(server) && !isKeptStopped {
 		return nil
 	}
 
-	contents := m.byVolumeUID[observe.LastSeen(cluster, server.Name).Disk.VolumeUID]
+	contents := m.byVolumeUID[snap.Disks[server.Name].VolumeUID]
 	mayStillWrite := server.PVCTerminating() && server.Pod != nil
 	if len(contents) == 0 || mayStillWrite {
 		return server.ConfigMap.BinaryData[storecheck.ContentsKey]

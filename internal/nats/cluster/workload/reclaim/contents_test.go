@@ -30,11 +30,12 @@ func TestContentsAreExpectedFromTheStopUntilTheCopyIsJudged(t *testing.T) {
 	var health settled.Health
 	poll := func(streams ...settled.StoredStream) string {
 		snap := observe.Snapshot{Cluster: cluster, Servers: fact.Known(observe.Servers{server})}
+		snap.Disks = observe.JournalledDisks(cluster)
 		if len(streams) > 0 {
 			snap.Settled.Servers = map[string]settled.ServerFacts{server.Name: {Streams: streams, Health: health}}
 		}
 		memory.remember(snap)
-		contents := memory.expectedContents(cluster, server)
+		contents := memory.expectedContents(snap, server)
 		render.SetStoreCheckFile(server.ConfigMap, storecheck.ContentsKey, contents)
 		return string(contents)
 	}

@@ -20,9 +20,9 @@ import (
 // the likeliest to have data.
 const maxRetired = 16
 
-// nextDisk returns the ID of the disk behind the server's PVC. It follows the status, which has reported any change.
-func nextDisk(cluster *v1beta1.NatsCluster, server observe.Server) string {
-	disk := observe.LastSeen(cluster, server.Name).Disk
+// nextDisk returns the ID of the disk behind the server's PVC. It follows the journalled verdict.
+func nextDisk(snap observe.Snapshot, server observe.Server) string {
+	disk := snap.Disks[server.Name]
 	if server.PVC != nil && disk.ID != "" && disk.VolumeUID == string(server.PVC.UID) {
 		return disk.ID
 	}
@@ -31,20 +31,20 @@ func nextDisk(cluster *v1beta1.NatsCluster, server observe.Server) string {
 
 // mayBeCopy reports whether the server's PVC is not the one that it last ran on, and may have come with files. A PVC is
 // known to start empty only if the StatefulSet creates it, with its labels and for a Pod.
-func mayBeCopy(cluster *v1beta1.NatsCluster, server observe.Server) bool {
-	previous := observe.LastSeen(cluster, server.Name).Disk.VolumeUID
+func mayBeCopy(snap observe.Snapshot, server observe.Server) bool {
+	previous := snap.Disks[server.Name].VolumeUID
 	if previous == "" || previous == string(server.PVC.UID) {
 		return false
 	}
 
-	isFromUser := server.ScaledToZero() || !server.PVCLabelled(cluster.Name)
-	return isFromUser || server.FoundUsedDisk()
+	isFromUser := server.ScaledToZero() || !server.PVCLabelled(snap.Cluster.Name)
+	return isFromUser || server.StoreReport().IsUsed
 }
 
 // inheritRetiredDisks returns the annotation that keeps the retired disks of the previous PVC from coming back as a
 // copy. It applies once, so that the user can remove it.
-func inheritRetiredDisks(cluster *v1beta1.NatsCluster, server observe.Server) map[string]string {
-	if server.ConfigMap == nil || server.History().Copied || !mayBeCopy(cluster, server) {
+func inheritRetiredDisks(snap observe.Snapshot, server observe.Server) map[string]string {
+	if server.ConfigMap == nil || server.History().Copied || !mayBeCopy(snap, server) {
 		return nil
 	}
 
@@ -57,9 +57,9 @@ func inheritRetiredDisks(cluster *v1beta1.NatsCluster, server observe.Server) ma
 
 // retireDisk returns the annotation that adds the PVC's previous disk to the retired ones, if it has another now. A
 // standalone server has no peers to mislead, and its earlier disk has the only copy of its streams.
-func retireDisk(cluster *v1beta1.NatsCluster, server observe.Server) map[string]string {
+func retireDisk(snap observe.Snapshot, server observe.Server) map[string]string {
 	previous := server.History().Disk
-	if previous == "" || previous == nextDisk(cluster, server) || cluster.Spec.Replicas == 1 {
+	if previous == "" || previous == nextDisk(snap, server) || snap.Cluster.Spec.Replicas == 1 {
 		return nil
 	}
 
@@ -85,7 +85,7 @@ func publishDiskRecords(ctx context.Context, env step.Env, snap observe.Snapshot
 		if server.PVC != nil {
 			retired = []byte(server.PVC.Annotations[v1beta1.AnnotationRetiredDisks])
 		}
-		contents := memory.expectedContents(snap.Cluster, server)
+		contents := memory.expectedContents(snap, server)
 		if slices.Equal(files[storecheck.RetiredKey], retired) && slices.Equal(files[storecheck.ContentsKey], contents) {
 			continue
 		}

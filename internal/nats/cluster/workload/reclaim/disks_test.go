@@ -13,6 +13,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
+func snapshotOf(cluster *v1beta1.NatsCluster) observe.Snapshot {
+	return observe.Snapshot{Cluster: cluster, Disks: observe.JournalledDisks(cluster)}
+}
+
 func TestOnlyTheEarlierDiskOfAClusteredServerIsRetired(t *testing.T) {
 	for name, tc := range map[string]struct {
 		history  string
@@ -33,7 +37,7 @@ func TestOnlyTheEarlierDiskOfAClusteredServerIsRetired(t *testing.T) {
 		cluster := &v1beta1.NatsCluster{Spec: v1beta1.NatsClusterSpec{Replicas: tc.replicas}}
 		cluster.Status.Servers = []v1beta1.ServerStatus{{Name: server.Name, Disk: tc.disk}}
 
-		got := retireDisk(cluster, server)[v1beta1.AnnotationRetiredDisks]
+		got := retireDisk(snapshotOf(cluster), server)[v1beta1.AnnotationRetiredDisks]
 
 		gomega.NewWithT(t).Expect(got).To(gomega.Equal(tc.want), name)
 	}
@@ -77,10 +81,10 @@ func TestPVCThatTheStatefulSetDidNotCreateMayBeACopy(t *testing.T) {
 			{Name: server.Name, Disk: v1beta1.DiskStatus{VolumeUID: tc.previousPVC}},
 		}
 
-		if got := hasUnknownContent(cluster, server); got != tc.want {
+		if got := hasUnknownContent(snapshotOf(cluster), server); got != tc.want {
 			t.Errorf("%s: hasUnknownContent = %t, want %t", name, got, tc.want)
 		}
-		if got := inheritRetiredDisks(cluster, server); (got != nil) != tc.want {
+		if got := inheritRetiredDisks(snapshotOf(cluster), server); (got != nil) != tc.want {
 			t.Errorf("%s: inherited annotations = %v, want some: %t", name, got, tc.want)
 		}
 	}

@@ -144,7 +144,7 @@ func nextHistory(snap observe.Snapshot, server observe.Server) observe.History {
 		next.Removal = entry
 	}
 
-	next.Disk = nextDisk(cluster, server)
+	next.Disk = nextDisk(snap, server)
 	next.Lost = damage.LostDiskOf(cluster.Status.MessageLoss, server.Name)
 	next.Spare = cluster.Status.SpareServer == server.Name
 	next.Writer = ""

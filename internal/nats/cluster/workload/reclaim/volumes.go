@@ -75,12 +75,12 @@ func update(
 
 	annotations := map[string]string{}
 	if _, isPVC := holder.(*corev1.PersistentVolumeClaim); isPVC {
-		history.Adopted = history.Version == "" && hasUnknownContent(cluster, server)
-		history.Copied = history.Copied || mayBeCopy(cluster, server)
+		history.Adopted = history.Version == "" && hasUnknownContent(snap, server)
+		history.Copied = history.Copied || mayBeCopy(snap, server)
 		annotations = describe(snap.Known(), server, history.Version)
 		maps.Copy(annotations, describeStore(server))
-		maps.Copy(annotations, inheritRetiredDisks(cluster, server))
-		maps.Copy(annotations, retireDisk(cluster, server))
+		maps.Copy(annotations, inheritRetiredDisks(snap, server))
+		maps.Copy(annotations, retireDisk(snap, server))
 		env.Applier.Identity(cluster).Mark(holder)
 	}
 
@@ -115,10 +115,10 @@ func update(
 
 // hasUnknownContent reports whether the server's PVC is adopted, may be a copy, or was retained and has lost its
 // marker. A restore tool may have yet to fill it.
-func hasUnknownContent(cluster *v1beta1.NatsCluster, server observe.Server) bool {
+func hasUnknownContent(snap observe.Snapshot, server observe.Server) bool {
 	lostMarker := server.PVC.Annotations[owner.Annotation] == "" && server.StatefulSet == nil &&
-		server.Retained(cluster.CreationTimestamp.Time)
-	return server.History().Adopted || adoptionRequested(cluster, server.PVC) || lostMarker || mayBeCopy(cluster, server)
+		server.Retained(snap.Cluster.CreationTimestamp.Time)
+	return server.History().Adopted || adoptionRequested(snap.Cluster, server.PVC) || lostMarker || mayBeCopy(snap, server)
 }
 
 // describe returns the annotations that the server's PVC lacks. version is the one that it runs now.
@@ -150,9 +150,10 @@ func describe(servers observe.Servers, server observe.Server, version string) ma
 // describeStore replaces the annotations of the PVC template with what a Pod found on the volume. They would otherwise
 // block the only spec that can start on it.
 func describeStore(server observe.Server) map[string]string {
-	found := server.RefusedStore()
+	report := server.StoreReport()
+	found := report.Refusal
 	switch {
-	case server.AcceptedStore():
+	case report.IsAccepted:
 		return forgetRefusal(server)
 	case found == nil:
 		return nil
