@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -206,70 +205,16 @@ func (a *accountRun) remove(ctx context.Context, empty bool) error {
 		empty, _ = a.CheckDeletion(a.listStreams(ctx), a.Clock.Now()) // any other account is disabled
 	}
 
-	entry := a.Removal(empty, a.Clock.Now())
-	defer a.deletions.lock(id.String())()
-
-	err := a.Live.Get(ctx, id.ObjectKey, &a.operator)
-	if apierrors.IsNotFound(err) {
-		return a.reportValid(ctx, id.String()+" does not exist.")
-	}
-
-	inUse := a.checkKey(ctx, entry.PublicKey)
-	if err := cmp.Or(err, inUse); err != nil {
-		return resource.IgnoreProblem(err)
-	}
-	return a.sendRemoval(ctx, entry)
+	return a.submitRemoval(ctx, a.Removal(empty, a.Clock.Now()))
 }
 
-// sendRemoval records the removal, unless an earlier one is recorded, and sends it to the servers.
-func (a *accountRun) sendRemoval(ctx context.Context, entry v1beta1.DeletedAccount) error {
-	var unrecorded error
-	if i := a.removalIndex(); i >= 0 {
-		entry = a.operator.Status.DeletedAccounts[i]
-	} else {
-		unrecorded = a.recordRemoval(ctx, entry)
-	}
-
-	err := a.removeAccounts(ctx, &a.operator, entry)
-	switch {
-	case unrecorded != nil || errors.Is(err, claims.ErrSameSecond):
-		return cmp.Or(unrecorded, err)
-	case err == nil || resource.ReasonOf(err) == v1beta1.ReasonServersBehind:
-		return nil
-	case resource.ReasonOf(err) == v1beta1.ReasonSystemConnectionChanged:
-		return a.reportValid(ctx, resource.WaitOf(err).Cause)
-	default:
-		return a.reportValid(ctx, fmt.Sprintf("No server confirmed the removal, which %s retries. %v", a.Operator(), err))
-	}
-}
-
-func (a *accountRun) recordRemoval(ctx context.Context, entry v1beta1.DeletedAccount) error {
-	a.operator.Status.DeletedAccounts = append(a.operator.Status.DeletedAccounts, entry)
-	if err := a.Client.Status().Update(ctx, &a.operator); err != nil {
-		return fmt.Errorf("recording the deletion in %s: %w", a.Operator(), err)
-	}
-	reason := "AccountDeleted"
-	format := "Deleting %s (%s) from the servers."
-	if entry.State == v1beta1.DeletedAccountDisabled {
-		reason = "AccountDisabled"
-		format = "Disabling %s (%s). Its streams stay on the servers."
-	}
-	a.Events.Action(&a.operator, a.Object, reason, "Delete", fmt.Sprintf(format, a.ID(), entry.PublicKey))
-	return nil
-}
-
-func (a *accountRun) isRemovalRecorded() bool { return a.removalIndex() >= 0 }
-
-// removalIndex returns the account's position in the NatsOperator's status.deletedAccounts, or -1.
-func (a *accountRun) removalIndex() int {
-	return slices.IndexFunc(a.operator.Status.DeletedAccounts, func(entry v1beta1.DeletedAccount) bool {
-		return entry.PublicKey == a.Status.PublicKey
-	})
+func (a *accountRun) isRemovalRecorded() bool {
+	return indexOfRemoval(&a.operator, a.Status.PublicKey) >= 0
 }
 
 // cancelRemoval stops the NatsOperator from removing an account that was recreated or admitted again.
 func (a *accountRun) cancelRemoval(ctx context.Context) error {
-	i := a.removalIndex()
+	i := indexOfRemoval(&a.operator, a.Status.PublicKey)
 	if i < 0 {
 		return nil
 	}

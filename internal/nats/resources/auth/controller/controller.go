@@ -94,6 +94,9 @@ type shared struct {
 	// deletions serializes the use of each NatsOperator's status.deletedAccounts, so that a delete request cannot
 	// overtake the push of a recreated account.
 	deletions keyLocks
+	// removals has the accounts that wait for that lock.
+	removals removalQueue
+	lookups  *sharedLookups
 }
 
 // Cached returns the manager's cache options for the kinds that the controller watches.
@@ -134,6 +137,7 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 		expiry:      newExpiryCollector(),
 		quotas:      &quota.Metrics{},
 		quotaChecks: utilcache.NewExpiring(),
+		lookups:     &sharedLookups{confirmed: utilcache.NewExpiring()},
 		keys:        keys.NewStore(mgr.GetAPIReader(), mgr.GetClient()),
 		applier:     &apply.Applier{Client: env.Client, Reader: env.Live, Owner: Owner, OwnerID: env.OwnerID},
 	}

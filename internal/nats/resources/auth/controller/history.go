@@ -113,6 +113,7 @@ type witness func(ctx context.Context, identity string) ([]string, error)
 // lost one, and it reports whether it discarded the record of another identity.
 func (h *history) ensureKeys(ctx context.Context, owner keys.Owner, findIdentities witness) (keys.Set, bool, error) {
 	owner.ID = h.session.OwnerID
+	owner.Seeds = h.stored.Seeds()
 	if !h.isNew {
 		set, err := h.store.keys.Ensure(ctx, owner)
 		h.signers = set.Signers.Public()

@@ -121,6 +121,7 @@ func (h *history) accountKeys(
 	if reset {
 		s.Archived = nil
 		s.Requests = nil // the users repeat their requests in the next reconcile
+		h.session.RequeueAfter(0)
 	}
 	return set, err
 }

@@ -105,6 +105,9 @@ func (h *history) saveOperator(ctx context.Context, operator *v1beta1.NatsOperat
 	room := max(record.MaxKeys-len(status.DeletedAccounts), 0)
 	due = due[:min(len(due), room)]
 	status.DeletedAccounts = slices.Concat(status.DeletedAccounts, due)
+	if len(due) > 0 {
+		h.session.RequeueAfter(0) // to send them
+	}
 	if len(h.review.Orphaned) > 0 {
 		h.session.Events.Warning(operator, nil, "AccountDisabled", "Delete", fmt.Sprintf(
 			"Disabling %d accounts whose NatsAccounts no longer exist: %s. Their streams stay on the servers.",

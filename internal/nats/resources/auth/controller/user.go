@@ -243,8 +243,8 @@ func (u *userRun) issue(ctx context.Context, creds keys.Credentials) error {
 	} else if changed {
 		u.Events.Action(u.User, nil, "JWTReissued", "Sign", "Issued a new JWT for the key "+key+".")
 	}
-	if issued := claims.DecodeUser(token); issued.Expires != 0 {
-		u.RequeueAfter(claims.UserRenewalTime(issued).Sub(u.Clock.Now()))
+	if status.ExpiresAt != nil {
+		u.RequeueAfter(claims.UserRenewalTime(claims.DecodeUser(token)).Sub(u.Clock.Now()))
 	}
 
 	u.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonSigned, "The user is signed.")

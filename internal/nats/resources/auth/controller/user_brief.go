@@ -7,14 +7,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
-// A user passes through some states for a moment, while its account takes one step. Reporting them would cost a status
-// write and an event for each user. The account's next status wakes the user.
-const (
-	// queuePatience is how long a new user stays without a status while its new account is not signed.
-	queuePatience = 10 * time.Second
-	// pushPatience is how long a deleted user keeps reporting Revoking while its account pushes the revocation.
-	pushPatience = 3 * time.Second
-)
+// queuePatience is how long a new user stays without a status while its new account is not signed. Reporting that
+// moment would cost a status write and an event for each user. The account's next status wakes the user.
+const queuePatience = 10 * time.Second
 
 // unlessAccountIsQueued returns the problem, or a Skip if the user and its unsigned account are both new.
 func (u *userRun) unlessAccountIsQueued(problem error) error {
@@ -23,16 +18,6 @@ func (u *userRun) unlessAccountIsQueued(problem error) error {
 	isFirstStatus := len(u.User.Status.Conditions) == 0 && resource.ReasonOf(problem) == v1beta1.ReasonPending
 	if isAccountNew && isFirstStatus && left > 0 {
 		return resource.Skip(min(left, queuePatience), "the user's new account is about to be signed")
-	}
-	return problem
-}
-
-// unlessJustRevoked returns the problem, or a Skip if the status has only just recorded the revocation.
-func (u *userRun) unlessJustRevoked(problem error) error {
-	ready := findCondition(u.User.Status.Conditions, v1beta1.ConditionReady)
-	left := pushPatience - u.Clock.Since(ready.LastTransitionTime.Time)
-	if ready.Reason == v1beta1.ReasonRevoking && left > 0 {
-		return resource.Skip(min(left, pushPatience), "the account is pushing the revocation")
 	}
 	return problem
 }

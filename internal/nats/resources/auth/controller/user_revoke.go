@@ -24,6 +24,12 @@ import (
 // finalize revokes the user, waits for the servers, closes its connections and deletes its Secret, in that order.
 func (u *userRun) finalize(ctx context.Context) error {
 	err := u.loadAccount(ctx)
+	if err == nil {
+		if handled, err := u.finalizeWithoutJournal(ctx); handled {
+			return err
+		}
+	}
+
 	// These reasons are written together with the journal.
 	reasons := []string{v1beta1.ReasonRevoking, v1beta1.ReasonDistributing, v1beta1.ReasonKicking}
 	ready := findCondition(u.User.Status.Conditions, v1beta1.ConditionReady)
@@ -65,7 +71,6 @@ func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
 	case revocation.Distributing:
 		err = resource.Waiting(v1beta1.ReasonDistributing,
 			"Waiting for every server to confirm the revocation.").With(u.accountID.Inspect(v1beta1.ConditionDistributed))
-		err = u.unlessJustRevoked(err)
 	case revocation.Kicking:
 		err = u.kick(ctx)
 		if err != nil {
@@ -203,11 +208,8 @@ func (u *userRun) isDistributedElsewhere(ctx context.Context, operator *v1beta1.
 	}
 
 	key := u.Account.Status.PublicKey
-	stored, err := servers.Lookup(ctx, key)
-	return err != nil || slices.ContainsFunc(stored.JWTs, func(token string) bool {
-		if token == u.Account.JWT || token == "" { // a server that lacks the account accepts none of its users
-			return false
-		}
+	others, err := u.lookups.otherJWTs(ctx, servers, u.Account)
+	return err != nil || slices.ContainsFunc(others, func(token string) bool {
 		other := claims.DecodeAccount(token, key)
 		return other == nil || !revocation.Covers(other.Revocations, u.User.Status.ReplacedKeys)
 	})

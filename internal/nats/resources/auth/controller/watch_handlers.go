@@ -25,14 +25,20 @@ import (
 // recordDelay batches the changes to one record, so that creating many users does not rewrite it for each of them.
 const recordDelay = time.Second
 
-// onChange drops the updates that leave an object's summary unchanged.
-func onChange[P client.Object](summary func(P) any) builder.Predicates {
-	return builder.WithPredicates(predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
+
+// onChange drops the updates that leave an object's summary unchanged, and the events that the filters drop.
+func onChange[P client.Object](summary func(P) any, filters ...predicate.Predicate) builder.Predicates {
+	changed := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		before, _ := e.ObjectOld.(P)
 		after, _ := e.ObjectNew.(P)
 		return !reflect.DeepEqual(summary(before), summary(after))
-	}})
+	}}
+	return builder.WithPredicates(changed, predicate.And(filters...))
 }
+
+// ignoreGone drops the last event of an object.
+var ignoreGone = predicate.Funcs{DeleteFunc: func(event.DeleteEvent) bool { return false }}
 
 // operatorSummary returns what the accounts of a NatsOperator depend on.
 func operatorSummary(operator *v1beta1.NatsOperator) any {
@@ -134,7 +140,6 @@ func (r *shared) stepdownImporters(ctx context.Context, object client.Object) []
 // enqueueRecordOwner enqueues the parent of the given kind whose record lists a changed user or account, after
 // recordDelay.
 func enqueueRecordOwner(kind string) handler.EventHandler {
-	type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 	enqueue := func(object client.Object, q queue) {
 		if parent, _ := recordSummary(object); parent.Kind == kind {
 			q.AddAfter(reconcile.Request{NamespacedName: parent.ObjectKey}, recordDelay)
@@ -150,6 +155,39 @@ func enqueueRecordOwner(kind string) handler.EventHandler {
 		},
 		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q queue) { enqueue(e.Object, q) },
 	}
+}
+
+// onlyNewRemovals selects the updates of a NatsOperator that only add to status.deletedAccounts. The accounts send
+// those removals themselves, whereas each reconcile of the NatsOperator repeats all of them.
+var onlyNewRemovals predicate.Predicate = predicate.Funcs{
+	CreateFunc:  func(event.CreateEvent) bool { return false },
+	DeleteFunc:  func(event.DeleteEvent) bool { return false },
+	GenericFunc: func(event.GenericEvent) bool { return false },
+	UpdateFunc: func(e event.UpdateEvent) bool {
+		before, _ := e.ObjectOld.(*v1beta1.NatsOperator)
+		after, _ := e.ObjectNew.(*v1beta1.NatsOperator)
+		rest := after.Status
+		rest.DeletedAccounts = before.Status.DeletedAccounts
+		return len(after.Status.DeletedAccounts) > len(before.Status.DeletedAccounts) &&
+			reflect.DeepEqual(before.Status, rest) && !manager.IgnoreStatusUpdates.Update(e)
+	},
+}
+
+// enqueueLater enqueues an updated object after recordDelay.
+var enqueueLater = handler.Funcs{UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) {
+	q.AddAfter(reconcile.Request{NamespacedName: client.ObjectKeyFromObject(e.ObjectNew)}, recordDelay)
+}}
+
+// enqueueAfterLastRemoval enqueues a NatsOperator as soon as the last of its deleted accounts is gone.
+func (r *shared) enqueueAfterLastRemoval() handler.EventHandler {
+	return handler.Funcs{DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) {
+		var leaving v1beta1.NatsAccountList
+		operator := refs.View(e.Object).Operator()
+		r.list(ctx, &leaving, refs.Leaving(operator), client.Limit(1))
+		if len(leaving.Items) == 0 {
+			q.Add(reconcile.Request{NamespacedName: operator.ObjectKey})
+		}
+	}}
 }
 
 // recordSummary returns the parent of a user or account, and the values that the parent's record depends on.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
@@ -47,9 +46,9 @@ func (r *shared) addControllers(
 
 	external := predicate.Or(manager.IgnoreStatusUpdates, predicate.NewPredicateFuncs(hasEmptyStatus))
 	controlAccount := func(kind client.Object, list client.ObjectList) *builder.Builder {
-		return control(kind, list, external).
+		return control(kind, list, external, manager.IgnoreFirstFinalizer).
 			Watches(&v1beta1.NatsOperator{}, r.enqueueReferrers(list), onChange(operatorSummary)).
-			Watches(&v1beta1.NatsUser{}, enqueueRevokingAccount(refs.Of(kind).Kind), onChange(pendingRevocations)).
+			Watches(&v1beta1.NatsUser{}, enqueueRevokingAccount(refs.Of(kind).Kind), onChange(pendingRevocations, ignoreGone)).
 			Watches(&v1beta1.NatsUser{}, enqueueRecordOwner(refs.Of(kind).Kind)).
 			WatchesRawSource(r.watchRosters(func(ctx context.Context, operator refs.ID) []reconcile.Request {
 				return r.requests(ctx, list, refs.To(operator))
@@ -62,7 +61,9 @@ func (r *shared) addControllers(
 			Watches(kind, handler.EnqueueRequestsFromMapFunc(r.waitingUsers))
 	}
 
-	operatorController := control(&v1beta1.NatsOperator{}, operators).
+	operatorController := control(&v1beta1.NatsOperator{}, operators, predicate.Not(onlyNewRemovals)).
+		Watches(&v1beta1.NatsOperator{}, enqueueLater, builder.WithPredicates(onlyNewRemovals)).
+		Watches(&v1beta1.NatsAccount{}, r.enqueueAfterLastRemoval()).
 		Watches(&v1beta1.NatsSystemAccount{}, r.enqueueReferrers(operators)).
 		Watches(&v1beta1.NatsAccount{}, enqueueRecordOwner(v1beta1.KindNatsOperator)).
 		WatchesRawSource(r.watchRosters(requestFor))
@@ -128,16 +129,16 @@ type loops struct {
 func complete[T client.Object](ctx context.Context, l loops, b *builder.Builder, kind resource.Kind[T]) error {
 	kind.Name = refs.Of(kind.Object).Kind
 	kind.EventRules = eventRules
-	queue := fairqueue.New(l.workers, l.shared.laneOf(ctx, kind.Name))
-	return queue.Complete(b, resource.NewReconciler(l.env, kind))
+	fair := fairqueue.New(l.workers, l.shared.laneOf(ctx, kind.Name))
+	return fair.Complete(b, resource.NewReconciler(l.env, kind))
 }
 
 // watchRosters enqueues the objects that depend on a NatsOperator's servers when its roster changes.
 func (r *shared) watchRosters(dependents func(context.Context, refs.ID) []reconcile.Request) source.Source {
-	return source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
+	return source.Func(func(_ context.Context, q queue) error {
 		r.rosters.watch(func(ctx context.Context, operator refs.ID) {
 			for _, request := range dependents(ctx, operator) {
-				queue.Add(request)
+				q.Add(request)
 			}
 		})
 		return nil

@@ -25,6 +25,8 @@ type Key struct {
 	Retiring bool
 	// inherited is true if an earlier object generated the key.
 	inherited bool
+	// isNew is true if the key's Secret was just created.
+	isNew bool
 }
 
 // Generate returns a new key of the given type.

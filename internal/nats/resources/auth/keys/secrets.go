@@ -194,10 +194,19 @@ func (s *Store) DeleteCredentials(ctx context.Context, id kitowner.ID, user *v1b
 	if secret == nil || !belongsTo(id, user, secret) {
 		return nil
 	}
+	return s.DeleteRead(ctx, Credentials{secret: secret})
+}
+
+// DeleteRead deletes the Secret that ReadCredentials returned without an error. It fails if the Secret has changed.
+func (s *Store) DeleteRead(ctx context.Context, creds Credentials) error {
+	secret := creds.secret
+	if secret == nil {
+		return nil
+	}
 	fence := client.Preconditions{UID: &secret.UID, ResourceVersion: &secret.ResourceVersion}
 	if err := s.writer.Delete(ctx, secret, fence); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("deleting Secret %s: %w", name, err)
+		return fmt.Errorf("deleting Secret %s: %w", secret.Name, err)
 	}
-	log.FromContext(ctx).Info("Deleted the credentials Secret", "secret", name)
+	log.FromContext(ctx).Info("Deleted the credentials Secret", "secret", secret.Name)
 	return nil
 }

@@ -63,6 +63,8 @@ type Owner struct {
 	KeepSigning bool
 	// ID is the installation.
 	ID kitowner.ID
+	// Seeds, if set, keeps one reconcile from reading a generated seed Secret twice.
+	Seeds Seeds
 	// BeforeGenerate, if set, can prevent the creation of a seed Secret. identity is empty unless the seed is that of
 	// a signing key.
 	BeforeGenerate func(ctx context.Context, secret, identity string) error
@@ -177,6 +179,9 @@ func (s *Store) Ensure(ctx context.Context, owner Owner) (Set, error) {
 				Discarding(loss.Whole("identity", owner.Recorded)))
 	}
 
+	if identity.isNew { // it cannot have had a signing key
+		owner.BeforeGenerate = nil
+	}
 	if signers == nil {
 		signers, err = s.signing(ctx, owner, identity.Public)
 		if err != nil {
@@ -301,7 +306,7 @@ func (s *Store) defaultSigning(ctx context.Context, owner Owner, identity string
 // generated reads a generated seed, and reports whether its Secret exists. If claim is true, it also checks and records
 // the installation.
 func (s *Store) generated(ctx context.Context, owner Owner, name string, claim bool) (Key, bool, error) {
-	secret, err := s.Get(ctx, owner.GetNamespace(), name)
+	secret, err := s.GetSeed(ctx, owner, name)
 	if err != nil {
 		return Key{}, false, err
 	}
@@ -372,6 +377,8 @@ func (s *Store) generate(ctx context.Context, owner Owner, name, identity string
 		return Key{}, fmt.Errorf("creating Secret %s: %w", name, err)
 	}
 
+	owner.Seeds.remember(name, secret)
+	key.isNew = true
 	log.FromContext(ctx).Info("Generated a key", "secret", name, "publicKey", key.Public)
 	return key, nil
 }

@@ -46,6 +46,9 @@ type Stored struct {
 // Exists reports whether the owner had a record. Without one, there can still be revocations.
 func (s Stored) Exists() bool { return s.PublicKey != "" }
 
+// Seeds returns the seed Secrets that Load has read. Save also uses those that the caller reads or creates with them.
+func (s Stored) Seeds() keys.Seeds { return s.owner.Seeds }
+
 // A Store reads and writes records. It is safe for concurrent use.
 type Store struct {
 	secrets *keys.Store
@@ -68,6 +71,7 @@ func (s *Store) Load(ctx context.Context, object client.Object) (stored Stored, 
 	}
 
 	stored.owner = keys.OwnerOf(object)
+	stored.owner.Seeds = keys.Seeds{}
 	stored.secret, err = s.secrets.Get(ctx, object.GetNamespace(), stored.owner.Generated().Records)
 	if err != nil {
 		return Stored{}, err
@@ -146,7 +150,7 @@ func isOriginal(secret *corev1.Secret) bool {
 func (s *Store) seedSecret(ctx context.Context, owner keys.Owner) (*corev1.Secret, error) {
 	names := owner.Generated()
 	for _, name := range append([]string{names.Identity}, names.Signing...) {
-		secret, err := s.secrets.Get(ctx, owner.GetNamespace(), name)
+		secret, err := s.secrets.GetSeed(ctx, owner, name)
 		if err != nil {
 			return nil, err
 		}

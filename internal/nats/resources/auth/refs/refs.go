@@ -129,7 +129,7 @@ func KeyInUse(key string, holder ID) error {
 		With(wait.Do("Use another key"))
 }
 
-// Index is the name of the cache index that To, WithKey and NeedingGrantIn query.
+// Index is the name of the cache index that To, WithKey, NeedingGrantIn and Leaving query.
 const Index = "auth"
 
 // To selects the objects that reference id.
@@ -143,12 +143,20 @@ func NeedingGrantIn(namespace string) client.MatchingFields {
 	return client.MatchingFields{Index: "grant " + namespace}
 }
 
+// Leaving selects the accounts of a NatsOperator that are being deleted.
+func Leaving(operator ID) client.MatchingFields {
+	return client.MatchingFields{Index: "leaving " + operator.String()}
+}
+
 // IndexValues returns the entries of an object in Index.
 func IndexValues(object client.Object) (values []string) {
 	switch o := object.(type) {
 	case *v1beta1.NatsAccount, *v1beta1.NatsSystemAccount:
 		// An account depends on its own namespace's grants too, because it revokes the users that they do not admit.
 		values = []string{WithKey(View(o).Status.PublicKey)[Index], NeedingGrantIn(o.GetNamespace())[Index]}
+		if o.GetDeletionTimestamp() != nil {
+			values = append(values, Leaving(View(o).Operator())[Index])
+		}
 	case *v1beta1.NatsUser:
 		values = []string{WithKey(o.Status.PublicKey)[Index]}
 	}

@@ -8,6 +8,7 @@
 //
 // The account also derives revocations from the spec, status and grant of each user, so a tenant that makes the first
 // write fail gains nothing. For the same reason, it pushes a JWT that only removes access even if the second one fails.
+// A deleted user skips the first write if that derived revocation is all it needs, and the servers confirm it promptly.
 //
 // After a crash, the controller repeats the current step. Merge combines all three places, so the loss of an account's
 // status loses no revocation. A stale cache only delays a deletion, because a stale JWT does not revoke the key. If a

@@ -54,8 +54,10 @@ func (s *State) Record(key, token, issuer string) {
 	status.JWT = ""
 	status.IssuedJWT = claims.Redact(token)
 	status.ExpiresAt = nil
-	if expires := claims.DecodeUser(token).Expires; expires != 0 {
-		status.ExpiresAt = new(metav1.Unix(expires, 0))
+	if isRedacted := status.IssuedJWT != token; isRedacted { // as every JWT that expires is
+		if expires := claims.DecodeUser(status.IssuedJWT).Expires; expires != 0 {
+			status.ExpiresAt = new(metav1.Unix(expires, 0))
+		}
 	}
 
 	if s.User.Spec.PublicKey != "" {
@@ -78,9 +80,13 @@ func (s *State) journal(key string, at time.Time) {
 // Validity returns the expiry of a user's JWT in Unix seconds, or zero, and its lifetime. A JWT that has expired counts
 // until there is a new one, even if its key is revoked.
 func Validity(user *v1beta1.NatsUser) (expires int64, lifetime time.Duration) {
+	if user.Status.ExpiresAt == nil { // saves checking the JWT's signature
+		return 0, 0
+	}
+
 	issued := claims.DecodeUser(revocation.IssuedJWT(user.Status))
 	ttl, _ := time.ParseDuration(user.Spec.JWTTTL)
-	if issued.Subject == "" && ttl > 0 && user.Status.ExpiresAt != nil {
+	if issued.Subject == "" && ttl > 0 {
 		return user.Status.ExpiresAt.Unix(), ttl
 	}
 	return issued.Expires, claims.Lifetime(issued)
@@ -156,6 +162,31 @@ func (s *State) RevokeAll(creds keys.Credentials, granted bool) {
 	for _, key := range sets.List(owned) {
 		s.journal(key, at)
 	}
+}
+
+// ImpliedRevocation returns the revocation that the account derives from the user's deletion, and reports whether
+// RevokeAll would journal no other key, provided that the Secret has the recorded credentials. See HasRecorded.
+func (s *State) ImpliedRevocation() (v1beta1.RevokedKey, bool) {
+	status := s.User.Status
+	// The deletion has raised the generation by one.
+	isSettled := len(status.ReplacedKeys) == 0 && s.User.Generation <= status.ObservedGeneration+1
+	isGenerated := s.User.Spec.PublicKey == "" && status.IssuedJWT != "" && status.PublicKey != ""
+	if s.User.DeletionTimestamp == nil || !isSettled || !isGenerated {
+		return v1beta1.RevokedKey{}, false
+	}
+
+	isOther := func(key string) bool { return key != status.PublicKey }
+	hasOtherKeys := slices.ContainsFunc(s.Issued.KeysOf(record.UserOwner(s.User)), isOther)
+	hasOtherSecret := status.SecretRef.Name != keys.CredentialsOf(s.User).Name
+	if hasOtherKeys || hasOtherSecret || s.IsTaken(status.PublicKey) {
+		return v1beta1.RevokedKey{}, false
+	}
+	return revocation.Recorded(status, s.User.DeletionTimestamp.Time), true
+}
+
+// HasRecorded reports whether creds are the key and the JWT in the status.
+func (s *State) HasRecorded(creds keys.Credentials) bool {
+	return creds.Key.Public == s.User.Status.PublicKey && claims.Redact(creds.Token) == s.User.Status.IssuedJWT
 }
 
 // KeepOrRevokeKey reports whether the generated key in the Secret stays in use. A key that was revoked by name never
