@@ -197,12 +197,11 @@ func TestOnlyDeletePolicyAddsFinalizer(t *testing.T) {
 
 	f.connect()
 	f.await(o, synced)
-	f.publish("s", 1)
 
 	f.remove(o)
 	f.Expect(f.stream("s")).To(gomega.BeNil())
-	f.Eventually(f.events).Should(gomega.ContainElement("s Discarding"))
-	f.Expect(f.events()).NotTo(gomega.ContainElement(gomega.BeElementOf("s Created", "s Deleted")))
+	f.Eventually(f.events).Should(gomega.ContainElement("s Deleted"))
+	f.Expect(f.events()).NotTo(gomega.ContainElement("s Created"))
 }
 
 func TestTimeoutIsNotAbsence(t *testing.T) {

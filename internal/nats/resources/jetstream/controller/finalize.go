@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"sigs.k8s.io/controller-runtime/pkg/log"
-
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
@@ -70,11 +68,6 @@ func (s *session) deleteIfOwned(ctx context.Context, cause string) error {
 		return err
 	}
 
-	note := fmt.Sprintf("Deleted %s.", s.Title())
-	if s.IsDeleting() { // the resource disappears next, and any loss already has its event
-		log.FromContext(ctx).Info(note, "reason", "Deleted")
-	} else {
-		s.Events.Action(s.Object, nil, "Deleted", "Delete", note)
-	}
+	s.Events.Action(s.Object, nil, "Deleted", "Delete", fmt.Sprintf("Deleted %s.", s.Title()))
 	return nil
 }
