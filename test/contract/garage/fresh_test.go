@@ -65,6 +65,7 @@ func freshRows() []group {
 			run: previewThenApply,
 		},
 		{name: "every node reports healthy after the first layout", calls: "GetClusterHealth", run: healthy},
+		{name: "while the status stays the same, so do the other replies", run: statusStandsForOtherReplies},
 	}}}
 }
 

@@ -212,6 +212,7 @@ type clusterMemory struct {
 	observations
 
 	uid       types.UID
+	baseline  observe.Baseline
 	factor    replicationfactor.Memory
 	limit     timeLimit
 	meter     progress.Meter

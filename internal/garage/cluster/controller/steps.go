@@ -246,7 +246,7 @@ func (r *reconciliation) observeMembers(ctx context.Context) outcome.Outcome {
 	r.out.report.Unpublished = sites.Unpublished(r.snap)
 
 	start := r.env.Clock.Now()
-	r.snap.Processes = observe.Observe(ctx, r.env.Admin.Connect, r.snap.Nodes)
+	r.snap.Processes = r.memory.baseline.Observe(ctx, r.env.Admin.Connect, r.snap.Nodes, time.Now())
 	r.queryTime = r.env.Clock.Since(start)
 	identity.FlushNewKeys(ctx, r.env, r.snap)
 	r.out.setProcesses(r.snap.Processes, start, r.queryTime)

@@ -33,6 +33,8 @@ type Process struct {
 	Health  adminapi.ClusterHealth
 	Layout  adminapi.Layout
 	History adminapi.LayoutHistory
+	// IsUnchanged is true if a Baseline has confirmed that the cluster is idle, and as healthy as before.
+	IsUnchanged bool
 }
 
 // Processes contains the responses of the queried nodes, by GarageNode name.

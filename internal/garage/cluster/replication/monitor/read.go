@@ -25,6 +25,8 @@ const (
 	readTimeout = 10 * time.Second
 	// countPause is the time between two counts of a node's rows, as a multiple of their duration. SQLite reads every row.
 	countPause = 100
+	// idleCountPause is the least time between two counts in an idle cluster, once a node has a minimum on record.
+	idleCountPause = 5 * time.Minute
 	// maxReadError is the limit of status.scrub.readError.
 	maxReadError = 256
 )
@@ -37,6 +39,7 @@ type reading struct {
 	// size is the node's count, if this reconcile has asked for it.
 	size                fact.Fact[observe.Size]
 	nextRead, nextCount time.Time
+	countedAt           time.Time
 }
 
 // A scrubWatch is what the operator has seen of the current process's scrubs.
@@ -89,14 +92,25 @@ func (n *member) read(
 	start := env.Clock.Now()
 	n.silent = ""
 	n.nextRead = start.Add(step.WhenUnsettled)
-	if start.Before(n.nextCount) {
+	if !n.isCountDue(process, start) {
 		return
 	}
 
 	counter := counters.Of(n.node)
 	_, _ = counter.Count(ctx, process, api.GetNodeStatistics) // the block files show a rollback even without a count
 	n.nextCount = start.Add(countPause * env.Clock.Since(start))
+	n.countedAt = start
 	n.size = counter.Size()
+}
+
+// isCountDue reports whether to count the member's rows. Between restarts, a count only adjusts the minimum, which is
+// about half of the block references and changes rarely.
+func (n *member) isCountDue(process observe.Process, now time.Time) bool {
+	onlyAdjusts := process.IsUnchanged && n.counted && n.MinBlockReferences > 0 && !n.inDoubt()
+	if onlyAdjusts && now.Sub(n.countedAt) < idleCountPause {
+		return false
+	}
+	return !now.Before(n.nextCount)
 }
 
 // readWorkers updates the member's block errors, backlog and scrub. Unless paused, it starts a scrub that is needed.
