@@ -107,6 +107,19 @@ func (a *Applier) ApplyAt(ctx context.Context, owner, desired client.Object, at 
 	return err
 }
 
+// CreateSecret is Apply for a Secret that the caller has just found missing, and sends one request instead of three. It
+// returns an AlreadyExists error if the Secret exists by now. The first update converts the managed fields.
+func (a *Applier) CreateSecret(ctx context.Context, owner client.Object, desired *corev1.Secret) error {
+	want, err := a.render(owner, desired)
+	if err != nil {
+		return err
+	}
+	if err := a.Client.Create(ctx, want.object, client.FieldOwner(a.Owner)); err != nil {
+		return fmt.Errorf("creating Secret %s: %w", desired.Name, err)
+	}
+	return nil
+}
+
 // relabel reclaims an object of owner and restores its rendered labels, and changes no other field.
 func (a *Applier) relabel(ctx context.Context, owner client.Object, want *rendered, live client.Object) error {
 	if err := a.admit(ctx, owner, want, live); err != nil {
@@ -299,7 +312,7 @@ func (a *Applier) same(want *rendered, live client.Object) (bool, error) {
 	if live.GetAnnotations()[a.DigestAnnotation] != want.digest {
 		return false, nil
 	}
-	set, err := appliedFields(live, a.Owner)
+	set, err := renderedFields(live, a.Owner)
 	if err != nil {
 		return false, err
 	}

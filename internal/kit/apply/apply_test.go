@@ -10,6 +10,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -57,6 +58,33 @@ func TestApplyIsIdempotent(t *testing.T) {
 				t.Error("a label that is no longer rendered was kept")
 			}
 		})
+	}
+}
+
+func TestCreatedSecretNeedsNoSecondWrite(t *testing.T) {
+	f := newFixture(t)
+	desired := f.secret()
+	must.Succeed(f, f.CreateSecret(t.Context(), f.owner, desired))
+	if requests := f.writes + f.reads + f.liveReads; requests != 1 {
+		t.Errorf("requests = %d, want 1", requests)
+	}
+	f.expectNoOp(desired)
+	if err := f.CreateSecret(t.Context(), f.owner, desired); !apierrors.IsAlreadyExists(err) {
+		t.Errorf("err = %v, want AlreadyExists", err)
+	}
+
+	// Another client's edit is still noticed, and a key that is no longer rendered is still removed.
+	edited := live(f, desired)
+	edited.Data["key"] = []byte("other")
+	must.Succeed(f, f.user.Update(t.Context(), edited))
+	if same, err := f.Matches(f.owner, desired, edited); same || err != nil {
+		t.Errorf("Matches = %t, %v after an edit, want false", same, err)
+	}
+	delete(desired.Data, "drop")
+	f.expectApply(desired, wantWrite)
+	f.expectNoOp(desired)
+	if diff := cmp.Diff(desired.Data, live(f, desired).Data); diff != "" {
+		t.Error(diff)
 	}
 }
 

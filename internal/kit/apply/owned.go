@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
@@ -22,6 +23,26 @@ func appliedFields(live client.Object, owner string) (*fieldpath.Set, error) {
 		if entry.Manager == owner && entry.Operation == metav1.ManagedFieldsOperationApply {
 			return fields(entry)
 		}
+	}
+	return nil, nil
+}
+
+// renderedFields is appliedFields, except that a Secret may still have the fields from CreateSecret.
+func renderedFields(live client.Object, owner string) (*fieldpath.Set, error) {
+	applied, err := appliedFields(live, owner)
+	if _, isSecret := live.(*corev1.Secret); applied != nil || err != nil || !isSecret {
+		return applied, err
+	}
+
+	for _, entry := range live.GetManagedFields() {
+		if entry.Manager != owner {
+			continue
+		}
+		created, err := fields(entry)
+		if err != nil {
+			return nil, err
+		}
+		return asApplied(created), nil
 	}
 	return nil, nil
 }
