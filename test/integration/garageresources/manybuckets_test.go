@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -95,7 +96,8 @@ func TestManyBucketsAndKeysCostAFewRequestsEach(t *testing.T) {
 	const count = 24
 	f := newFixture(t, 0)
 	calls := &adminCalls{counts: map[string]int{}}
-	f.startOperator(nil, calls)
+	var requests env.Requests
+	f.startOperator(requests.Through, calls)
 	f.startServer()
 	name := func(i int) string { return fmt.Sprint("app-", i) }
 	for i := range count {
@@ -109,6 +111,11 @@ func TestManyBucketsAndKeysCostAFewRequestsEach(t *testing.T) {
 		awaitKeys(name(i), 1)
 	}
 
+	sent := requests.Take()
+	f.Expect(sent[env.Request{Verb: "patch", Resource: "secrets"}]).
+		To(gomega.BeNumerically("<", count/2), "a new Secret takes one write")
+	f.Expect(sent[env.Request{Verb: "create", Resource: "events"}]).
+		To(gomega.BeNumerically("<", 3*count), "a new bucket or key has one event")
 	reads := calls.count("GetBucketInfo")
 	f.Expect(reads).To(gomega.BeNumerically("<", count/2), "a grant's reply updates the bucket")
 	updates := calls.count("UpdateKey")

@@ -68,7 +68,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 	watches := builder.ControllerManagedBy(mgr).
 		For(&v1beta1.GarageBucket{}, managed.Edits).
 		Watches(&v1beta1.GarageBucket{}, heirs).
-		Watches(&v1beta1.GarageKey{}, env.EnqueueLinked(list)).
+		Watches(&v1beta1.GarageKey{}, keyChanges(env)).
 		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageBucket]{
 		Kind: resource.Kind[*v1beta1.GarageBucket]{
@@ -323,7 +323,10 @@ func (s *syncer) readMarkers(ctx context.Context) (adminapi.Bucket, error) {
 	}
 
 	all, err := s.Inventory.Buckets(ctx, s.Garage, after)
-	id := cmp.Or(s.bucket.Status.BucketID, s.bucket.Spec.BucketID, marker.FindBucket(all, s.Identity(), s.alias()))
+	id := cmp.Or(s.bucket.Status.BucketID, s.bucket.Spec.BucketID)
+	if id == "" {
+		id = marker.FindBucket(all, s.Identity(), s.alias())
+	}
 	if listed, found := lists.Lookup(all, func(bucket adminapi.Bucket) bool { return bucket.ID == id }); found {
 		return listed, nil
 	}

@@ -79,9 +79,12 @@ func checkIgnored(ignored adminapi.BucketUpdate) error {
 	return nil
 }
 
-// saveJournal writes the status, unless the bucket was created with its journal in the marker and needs no other write.
+// saveJournal writes the status, unless the bucket was created with its journal in the marker and needs only quotas.
+// The revocation of a website or of CORS rules depends on the status.
 func (s *syncer) saveJournal(ctx context.Context) error {
-	if s.isNew && s.hasOnlyCurrentMarker() && s.pendingUpdate() == (adminapi.BucketUpdate{}) {
+	others := s.pendingUpdate()
+	others.Quotas = nil
+	if s.isNew && s.hasOnlyCurrentMarker() && others == (adminapi.BucketUpdate{}) {
 		return nil
 	}
 	return s.SaveStatus(ctx)
@@ -134,7 +137,8 @@ func (s *syncer) applySettings(ctx context.Context, lost loss.Loss) error {
 	if err := s.record(s.Garage.UpdateBucket(ctx, s.observed.ID, update)); err != nil {
 		return err
 	}
-	if !reflect.DeepEqual(s.pendingUpdate(), update) { // older servers ignore lifecycle and CORS rules
+	isApplied := !reflect.DeepEqual(s.pendingUpdate(), update) // older servers ignore lifecycle and CORS rules
+	if isApplied && !s.isNew {                                 // the creation has its own event
 		s.Emit("BucketUpdated", "Applied the bucket's %s", msgfmt.Names(s.bucket.Status.ManagedSettings))
 		s.Events.Discard(s.bucket, nil, updateCause, lost)
 	}

@@ -97,6 +97,8 @@ type syncer struct {
 	observed adminapi.Key
 	// isFresh is false if observed is from an earlier reconcile.
 	isFresh bool
+	// isNew is true if this reconcile created the key.
+	isNew bool
 	// coversCluster is true if spec.allBuckets covers every bucket of the cluster.
 	coversCluster bool
 	declared      declaration
@@ -128,7 +130,9 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 		return err
 	}
 
-	steps := []func(context.Context) error{s.observe, s.shortenValidity, s.resolveAccess, s.retirePrevious}
+	steps := []func(context.Context) error{
+		s.awaitQueuedBucket, s.observe, s.shortenValidity, s.resolveAccess, s.retirePrevious,
+	}
 	if denied == nil {
 		steps = append(steps,
 			s.validate,
@@ -162,6 +166,24 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 	s.reportAllBuckets(denied == nil)
 	expired := s.checkExpiry()
 	return cmp.Or(denied, s.declared.blocked, expired, s.checkNotHidden())
+}
+
+// awaitQueuedBucket ends the reconcile of a new GarageKey whose GarageBucket has had none yet, before it sends a request
+// of its own. A key that can be reclaimed does not wait.
+func (s *syncer) awaitQueuedBucket(ctx context.Context) error {
+	left := queuePatience - s.Clock.Since(s.key.CreationTimestamp.Time)
+	if hasKeyID(s.key) || left <= 0 || !s.declareOffline(ctx).isBucketQueued {
+		return nil
+	}
+
+	all, err := s.Inventory.Keys(ctx, s.Garage, s.Inventory.LastMarked(s.Identity()))
+	if err != nil {
+		return adminapi.IgnoreTooLarge(err)
+	}
+	if len(withIdentity(all, s.Identity(), s.key.Spec)) > 0 {
+		return nil
+	}
+	return resource.Skip(left, "the operator has not reached the key's GarageBucket yet")
 }
 
 // observe reads the Secret and the key. A cached key is used only while the Secret still has the right secret key.
@@ -208,16 +230,11 @@ func (s *syncer) refresh(ctx context.Context, id string) (err error) {
 
 // validate delays a new key until its buckets exist, so that a Pod that waits for the Secret can use it at once.
 func (s *syncer) validate(ctx context.Context) error {
-	left := queuePatience - s.Clock.Since(s.key.CreationTimestamp.Time)
-	isNew := !hasKeyID(s.key)
-	if isNew && s.declared.isBucketQueued && left > 0 {
-		return resource.Skip(left, "the operator has not reached the key's GarageBucket yet")
-	}
 	if s.declared.failed != nil {
 		return s.declared.failed
 	}
 
-	if isNew && s.declared.blocked != nil {
+	if !hasKeyID(s.key) && s.declared.blocked != nil {
 		return s.declared.blocked
 	}
 	if _, err := s.secretData(); err != nil {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
@@ -132,9 +134,11 @@ func (s *syncer) addAll(
 	var interrupted error
 	for _, entry := range missing.List() {
 		calls.Reserve()
-		withdrawn := s.checkpoint(ctx)
-		interrupted = cmp.Or(withdrawn, s.CheckTurn())
-		if cmp.Or(failed, interrupted) != nil {
+		if failed != nil {
+			break
+		}
+		interrupted = s.checkMayContinue(ctx)
+		if interrupted != nil {
 			break
 		}
 		if err := check(entry.BucketID); err != nil {
@@ -152,7 +156,7 @@ func (s *syncer) addAll(
 					failed = cmp.Or(failed, triage(entry.BucketID, err))
 					return
 				}
-				s.noteGranted(entry, bucket)
+				s.noteGranted(ctx, entry, bucket)
 				progress.Done++
 				s.Advance(progress)
 			}
@@ -166,15 +170,27 @@ func (s *syncer) addAll(
 	return cmp.Or(failed, interrupted)
 }
 
+// checkMayContinue returns an error if long work must pause, because access was withdrawn or its turn is over.
+func (s *syncer) checkMayContinue(ctx context.Context) error {
+	if err := s.checkpoint(ctx); err != nil {
+		return err
+	}
+	return s.CheckTurn()
+}
+
 // noteGranted adds an entry to the observed key. accessOf merges entries for the same bucket, so the key need not be
 // read again.
-func (s *syncer) noteGranted(entry v1beta1.BucketAccess, bucket adminapi.Bucket) {
+func (s *syncer) noteGranted(ctx context.Context, entry v1beta1.BucketAccess, bucket adminapi.Bucket) {
 	s.observed.Buckets = append(s.observed.Buckets, adminapi.KeyBucket{
 		ID:            entry.BucketID,
 		GlobalAliases: bucket.GlobalAliases,
 		LocalAliases:  entry.LocalAliases,
 		Permissions:   adminapi.Permissions(entry.Permissions),
 	})
+	if s.isNew { // its creation has an event
+		log.FromContext(ctx).Info("Granted access to a new key", "key", s.observed.ID, "access", describe(entry))
+		return
+	}
 	s.Emit("PermissionsGranted", "Granted %s to key %s", describe(entry), s.observed.ID)
 }
 

@@ -78,8 +78,11 @@ func (s *syncer) startOverlap(ctx context.Context) error {
 	}
 
 	previous.ReplacedAt = managed.Timestamp(s.Clock.Now())
-	if err := s.SaveStatus(ctx); err != nil {
-		return err
+	// Without an overlap there is no time to record. A write would make each bucket report both keys first.
+	if end, _ := policy.OverlapEnd(s.key); end.After(s.Clock.Now()) {
+		if err := s.SaveStatus(ctx); err != nil {
+			return err
+		}
 	}
 	s.Emit("KeyRotated", "Replaced key %s with %s in Secret %s", previous.AccessKeyID, s.observed.ID, s.secret.Name)
 	return s.retirePrevious(ctx)

@@ -139,12 +139,16 @@ func DeclaredAccess(bucket *v1beta1.GarageBucket) map[client.ObjectKey][]v1beta1
 // EnqueueLinked returns a handler that enqueues the objects of list's kind that share a link with the changed object.
 func (e Env) EnqueueLinked(list client.ObjectList) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, changed client.Object) []reconcile.Request {
-		var all []reconcile.Request
-		for _, link := range links(changed) {
-			all = append(all, e.Requests(ctx, list, linked(link))...)
-		}
-		return all
+		return e.Linked(ctx, list, changed)
 	})
+}
+
+// Linked returns a request for each object of list's kind that shares a link with the given object.
+func (e Env) Linked(ctx context.Context, list client.ObjectList, object client.Object) (all []reconcile.Request) {
+	for _, link := range links(object) {
+		all = append(all, e.Requests(ctx, list, linked(link))...)
+	}
+	return all
 }
 
 // EnqueueAll returns a handler that enqueues every object of list's kind.

@@ -87,9 +87,15 @@ func (s *Session) WriteSecret(
 		at = apply.Precondition{}
 	}
 
-	if err := s.Applier.ApplyAt(ctx, s.object, desired, at); err != nil {
+	if at == (apply.Precondition{}) {
+		err = s.Applier.CreateSecret(ctx, s.object, desired)
+	} else {
+		err = s.Applier.ApplyAt(ctx, s.object, desired, at)
+	}
+	if err != nil {
 		return err
 	}
+
 	isNewKey := s.kind == v1beta1.KindGarageKey && s.object.CommonStatus().Phase == ""
 	if !isNewKey { // a new key has its own event
 		s.Emit("SecretWritten", "Wrote Secret %s", live.Name)
