@@ -168,8 +168,8 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 	return cmp.Or(denied, s.declared.blocked, expired, s.checkNotHidden())
 }
 
-// awaitQueuedBucket ends the reconcile of a new GarageKey whose GarageBucket has had none yet, before it sends a request
-// of its own. A key that can be reclaimed does not wait.
+// awaitQueuedBucket ends the reconcile of a new GarageKey whose GarageBucket has had none yet, before it sends a
+// request of its own. A key that can be reclaimed does not wait.
 func (s *syncer) awaitQueuedBucket(ctx context.Context) error {
 	left := queuePatience - s.Clock.Since(s.key.CreationTimestamp.Time)
 	if hasKeyID(s.key) || left <= 0 || !s.declareOffline(ctx).isBucketQueued {
