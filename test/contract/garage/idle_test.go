@@ -16,10 +16,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/test/support/must"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // statusStandsForOtherReplies compares what an observe.Baseline concludes with the replies that it does not request.
 func statusStandsForOtherReplies(l fixture) {
+	tier.Exhaustive(l)
+
 	var nodes observe.Nodes
 	clients := map[string]*adminapi.Client{}
 	for _, i := range l.all() {
