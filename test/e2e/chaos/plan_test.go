@@ -50,8 +50,8 @@ func TestEveryRunHasTheLastingFaults(t *testing.T) {
 	}
 }
 
-// CONTRIBUTING.md names this run, because each further drain takes up to 25 minutes on unmodified Garage. The test
-// requests one replacement itself.
+// This package's README.md names this run, because each further drain is slow on unmodified Garage. The test requests
+// one replacement itself.
 func TestShortGarageRunHasOverlappingFaultsAndNoFurtherDrain(t *testing.T) {
 	const seed, length = 37, 6 * time.Minute
 	hasOverlap := false

@@ -19,8 +19,8 @@ func TestRegressions(t *testing.T) {
 		play    func(context.Context, *driver)
 		end     func(context.Context, *driver)
 	}{
-		// Deadlock: the Pod waited for its ConfigMap, which was restored only by a rollout step that waited for the
-		// Pod.
+		// The Pod waits for its ConfigMap, and the next rollout step waits for the Pod. The ConfigMap must therefore be
+		// restored outside the rollout's steps.
 		"a ConfigMap is deleted in the middle of a rollout, and its Pod is replaced": {
 			cluster: natsCluster(3, jetStreamOn),
 			play: func(_ context.Context, h *driver) {
@@ -31,7 +31,7 @@ func TestRegressions(t *testing.T) {
 			},
 			end: settle,
 		},
-		// The ConfigMap was restored and the template was unchanged, so nothing restarted the process.
+		// The process needs a restart, although its ConfigMap is restored and its template is unchanged.
 		"a process starts with a ConfigMap that a user has edited": {
 			cluster: natsCluster(3, jetStreamOn),
 			play: func(_ context.Context, h *driver) {
@@ -44,7 +44,7 @@ func TestRegressions(t *testing.T) {
 			},
 			end: settle,
 		},
-		// A server without a StatefulSet or Pod was not queried, although its PVC had the only replica of a stream.
+		// A server without a StatefulSet or Pod still counts, because its PVC has the only replica of a stream.
 		"a server is removed from a terminating cluster": {
 			cluster: natsCluster(3, jetStreamOn),
 			play: func(_ context.Context, h *driver) {
@@ -56,7 +56,7 @@ func TestRegressions(t *testing.T) {
 			},
 			end: settleDeleted,
 		},
-		// The server responded before it had loaded the only replica of a stream.
+		// The server responds before it has loaded the only replica of a stream.
 		"a server restarts in a terminating cluster": {
 			cluster: natsCluster(3, jetStreamOn),
 			play: func(_ context.Context, h *driver) {
@@ -77,7 +77,7 @@ func TestRegressions(t *testing.T) {
 			},
 			end: settleDeleted,
 		},
-		// The template had the intermediate version, which the server had not run yet.
+		// The template has the intermediate version, which the server has not run yet.
 		"two minor versions down, the second before the server has followed": {
 			cluster: natsCluster(1, jetStreamOn),
 			play: func(_ context.Context, h *driver) {
@@ -87,7 +87,7 @@ func TestRegressions(t *testing.T) {
 			},
 			end: settle,
 		},
-		// As above, but the server had also not reported its previous version.
+		// As above, but the server has also not reported its previous version.
 		"an unobserved minor upgrade is followed by two downgrades": {
 			cluster: natsCluster(3, jetStreamOn),
 			play: func(_ context.Context, h *driver) {
@@ -100,7 +100,7 @@ func TestRegressions(t *testing.T) {
 			},
 			end: settle,
 		},
-		// The StatefulSet was missing from label-selected lists, so the cluster appeared to have no servers.
+		// The StatefulSet is missing from label-selected lists, so the cluster appears to have no servers.
 		"a StatefulSet in a terminating cluster loses its labels and its Pod": {
 			cluster: natsCluster(1, jetStreamOn),
 			play: func(_ context.Context, h *driver) {
@@ -111,7 +111,7 @@ func TestRegressions(t *testing.T) {
 			},
 			end: settleDeleted,
 		},
-		// A leader's cache had the deletion but not the new server.
+		// A leader's cache has the deletion but not the new server.
 		"a stale cache misses a server of a terminating cluster": {
 			cluster: Trusting(natsCluster(3, jetStreamOn)),
 			play: func(ctx context.Context, h *driver) {
