@@ -3,8 +3,10 @@ package plan
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -61,13 +63,22 @@ func (p Planner) estimateJetStreamLoss(ctx context.Context, before, after manage
 	}
 
 	current = current.With(config.Config{"name": before.Spec.ServerName()})
-	if before.Status.Ownership.Origin == natsjetstream.OriginCreated {
+	if hasDefaults(before) {
 		current = before.Spec.Defaults().With(current)
 	}
 	if before.IsConsumer() {
 		return p.estimateConsumerLoss(ctx, after, current, declared)
 	}
 	return p.estimateStreamLoss(ctx, before, current, declared)
+}
+
+// hasDefaults reports whether the fields that the spec omits have their defaults on the server. They may not if the
+// object was adopted, or if a field has kept its value after it was removed from the spec.
+func hasDefaults(r managed.Resource) bool {
+	keepsValues := slices.ContainsFunc(r.Status.Conditions, func(condition metav1.Condition) bool {
+		return condition.Reason == natsjetstream.ReasonValuesKept
+	})
+	return r.Status.Ownership.Origin == natsjetstream.OriginCreated && !keepsValues
 }
 
 // estimateStreamLoss returns what the status shows to be lost, and what the other fields discard from a full stream.

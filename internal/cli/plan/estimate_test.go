@@ -14,6 +14,8 @@ func TestEditThatCanDeleteDataIsALossWithoutTheServers(t *testing.T) {
 	const (
 		ready   = "conditions: [{type: Ready, status: 'True'}], server: {messages: 100, replicaCount: 3}"
 		pending = "applied: {generation: 1, limits: {max_age: '7200000000000'}}" // two hours
+		kept    = "conditions: [{type: Ready, status: 'True'}, {type: Synced, reason: ValuesKept}]"
+		own     = ", ownership: {origin: Created}"
 		created = "bucketId: b"
 		some    = "an unknown number of messages of stream a"
 	)
@@ -33,13 +35,19 @@ func TestEditThatCanDeleteDataIsALossWithoutTheServers(t *testing.T) {
 		{stream, pending, "maxAge: 3h", "maxAge: 2h", ""},
 		{stream, "", "maxAge: 2h", "maxAge: 1h", ""},
 		{"NatsKeyValue", ready, "history: 5", "history: 1", "an unknown number of messages of stream KV_a"},
-		{"NatsKeyValue", ready + ", ownership: {origin: Created}", "", "maxBytes: 1Mi", ""}, // it rejects new values
+		{"NatsKeyValue", ready + own, "", "maxBytes: 1Mi", ""}, // it rejects new values
+		{"NatsKeyValue", ready + own, "", "history: 5", ""},
+		{"NatsKeyValue", kept + own, "", "history: 5", "an unknown number of messages of stream KV_a"},
 		{consumer, ready, ofLimits, ofLimits + "filterSubject: a", ""},
 		{consumer, ready, ofOther, ofOther + "ackWait: 1m", ""},
 		{consumer, ready, ofOther, ofOther + "filterSubject: a", "an unknown number of messages of stream other"},
 		{consumer, ready, ofLimits, ofLimits + "inactiveThreshold: 1h", "the position of consumer a"},
 		{
 			consumer, ready, ofLimits, ofLimits + "deliverPolicy: New, recreateOnImmutableChange: true",
+			"the position of consumer a",
+		},
+		{
+			consumer, kept + own, ofLimits, ofLimits + "deliverPolicy: All, recreateOnImmutableChange: true",
 			"the position of consumer a",
 		},
 		{bucket, created, rule("7"), rule("1"), "an unknown number of objects of bucket a"},
