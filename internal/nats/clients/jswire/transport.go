@@ -3,6 +3,7 @@
 package jswire
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -114,7 +115,9 @@ func (t Transport) RequestWith(
 	var status struct {
 		Error *Error `json:"error"`
 	}
-	err = unmarshal(data, &status)
+	if out == nil || bytes.Contains(data, []byte(`"error"`)) { // a page of a list is too large to decode twice
+		err = unmarshal(data, &status)
+	}
 	if err == nil && status.Error != nil {
 		return status.Error
 	}

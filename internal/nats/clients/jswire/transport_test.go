@@ -2,6 +2,7 @@ package jswire
 
 import (
 	"context"
+	"encoding/json"
 	"testing"
 )
 
@@ -34,5 +35,20 @@ func TestRequestTellsRefusalsFromUnreadableReplies(t *testing.T) {
 		if got := HasCode(err, CodeStreamNotFound); got != tc.wantRefused {
 			t.Errorf("%s: HasCode(%v) = %t, want %t", name, err, got, tc.wantRefused)
 		}
+	}
+}
+
+func TestResultIsDecodedOnce(t *testing.T) {
+	send := Transport(func(context.Context, string, []byte) ([]byte, error) { return []byte(`{"total":1}`), nil })
+	var page Page[string]
+	passes := 0
+
+	err := send.RequestWith(t.Context(), "subject", nil, &page, func(data []byte, target any) error {
+		passes++
+		return json.Unmarshal(data, target)
+	})
+
+	if err != nil || page.Total != 1 || passes != 1 {
+		t.Errorf("err = %v, total = %d, passes = %d, want no error, 1 and 1", err, page.Total, passes)
 	}
 }
