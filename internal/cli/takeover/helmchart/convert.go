@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
-	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/imageref"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
@@ -146,7 +145,7 @@ func (c *conversion) convertPod() {
 // pinImage adds the running digest to an image whose tag can move.
 func pinImage(image string, pod *corev1.Pod) string {
 	ref := imageref.Parse(image)
-	if _, isExact := adminapi.ParseVersion(ref.Tag).Get(); !isExact && ref.Digest == "" {
+	if !render.NamesVersion(image) && ref.Digest == "" {
 		ref.Digest = imageref.Parse(deref(pods.Container(pod, render.ContainerGarage)).ImageID).Digest
 	}
 	return ref.String()

@@ -187,6 +187,9 @@ func TestConvertsOrBlocks(t *testing.T) {
 			to: "- {name: tokens, mountPath: /t}\n          env: [{name: GARAGE_ADMIN_TOKEN_FILE, value: /t/admin}]",
 		},
 		"moving tag": {from: "v2.2.0", to: "latest", want: "garage:latest@sha256:abc"},
+		"moving tag that ends in a version": {
+			from: "v2.2.0", to: "nightly-2.2.0", want: "garage:nightly-2.2.0@sha256:abc",
+		},
 		"anti-affinity": {
 			from: "#pod", want: "garage.rajsingh.info/cluster: s3-garage",
 			to: "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: " +

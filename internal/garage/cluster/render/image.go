@@ -60,6 +60,12 @@ func NewerImage(a, b string) string {
 	return a
 }
 
+// NamesVersion reports whether the image's tag starts with a version.
+func NamesVersion(image string) bool {
+	_, known := versionOf(image)
+	return known
+}
+
 // versionOf parses an image tag. known is false if the tag does not start with a version.
 func versionOf(image string) (version adminapi.Version, known bool) {
 	tag := strings.TrimPrefix(imageref.Parse(image).Tag, "v")
