@@ -66,9 +66,9 @@ func (c *Cluster) StartNode(ctx context.Context, node string) error {
 	return c.callHub(ctx, "Boot", node, &initd.None{})
 }
 
-// SignalAPIServer sends a signal to the cluster's kube-apiserver, which is started again if it exits.
-func (c *Cluster) SignalAPIServer(ctx context.Context, signal syscall.Signal) error {
-	return c.callHub(ctx, "Signal", initd.SignalRequest{Process: "kube-apiserver", Signal: signal}, &initd.None{})
+// SignalControlPlane sends a signal to a process such as kube-apiserver, which is started again if it exits.
+func (c *Cluster) SignalControlPlane(ctx context.Context, process string, signal syscall.Signal) error {
+	return c.callHub(ctx, "Signal", initd.SignalRequest{Process: process, Signal: signal}, &initd.None{})
 }
 
 // CutNode drops a node's traffic while its processes keep running. It replaces any earlier cut, and lasts until

@@ -87,14 +87,29 @@ func (f *fixture) rollOutAround(nats *framework.Test, revision string, outage ti
 	f.Expect([]int{updated(v1beta2.LabelNode), updated(natscluster.LabelServer)}).
 		To(gomega.HaveEach(gomega.BeNumerically("<", 3)), "both rollouts must be under way")
 
-	f.Must(f.Cluster.SignalAPIServer(f.Context(), syscall.SIGSTOP))
-	<-time.After(outage)
-	f.Must(f.Cluster.SignalAPIServer(f.Context(), end))
-	f.Eventually(func() (string, error) { return f.Kubectl(f.Context(), "get", "--raw=/readyz") }, 2*time.Minute).
-		Should(gomega.HavePrefix("ok"))
+	f.stopAPIServer(outage, end)
 
 	f.Eventually(updated, rolloutTime).WithArguments(v1beta2.LabelNode).Should(gomega.Equal(3))
 	f.Eventually(updated, rolloutTime).WithArguments(natscluster.LabelServer).Should(gomega.Equal(3))
 	nats.UpToDate(rolloutTime)
 	f.Until(rolloutTime, "ready", garageenv.Ready)
+}
+
+// stopAPIServer freezes the API server, and sends it the signal end after the outage.
+//
+// A controller manager exits when it cannot renew its Lease, and its successor gives each Node a new grace period. That
+// of the local cluster has no Lease, and would declare every Node lost, so it is replaced here.
+func (f *fixture) stopAPIServer(outage time.Duration, end syscall.Signal) {
+	f.Helper()
+	signal := func(process string, signal syscall.Signal) {
+		f.Must(f.Cluster.SignalControlPlane(f.Context(), process, signal))
+	}
+
+	signal("kube-apiserver", syscall.SIGSTOP)
+	signal("kube-controller-manager", syscall.SIGSTOP)
+	<-time.After(outage)
+	signal("kube-apiserver", end)
+	f.Eventually(func() (string, error) { return f.Kubectl(f.Context(), "get", "--raw=/readyz") }, 2*time.Minute).
+		Should(gomega.HavePrefix("ok"))
+	signal("kube-controller-manager", syscall.SIGKILL)
 }
