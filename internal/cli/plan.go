@@ -33,8 +33,8 @@ it also needs the following in their namespace, and in that of a NatsConnection:
 Pods and Services, get on the Secrets with the credentials, and create on pods/portforward. For a cluster, it needs read
 access to the cluster's objects, and list on the operators' Deployments.
 
-Exits with 4 if a change would discard data or credentials, or if it can delete data that could not be counted.
-Otherwise, exits with 2 if a change would be rejected or blocked, and with 3 if its effect is unknown.`,
+Exits with 4 if a change would discard data or credentials. Otherwise, exits with 2 if a change would be rejected or
+blocked, and with 3 if its effect is unknown. An AtRisk line marks an unknown effect that may delete data.`,
 		Example: `  kubectl holdfast plan -f nats.yaml
   kubectl holdfast plan -k overlays/production --server-side --field-manager kustomize-controller
   kubectl holdfast plan osd.5 -n rook-ceph`,

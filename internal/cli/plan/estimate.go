@@ -21,15 +21,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 )
 
-const (
-	// plenty stands for a number of messages or bytes that exceeds every limit.
-	plenty = 1 << 50
-	// notCounted ends the cause of a loss whose size only the servers know.
-	notCounted = " (not counted on the servers)"
-)
+// plenty stands for a number of messages or bytes that exceeds every limit.
+const plenty = 1 << 50
 
-// estimateLoss returns what an edit can discard, if the preview could not ask the servers. Such an edit is a loss of
-// unknown size, and not merely Unknown, which CI jobs without access to the servers have to let pass.
+// estimateLoss returns what an edit can discard, if the preview could not ask the servers. Only what the status proves
+// is a loss. The rest is Unknown, and names the data at risk.
 func (p Planner) estimateLoss(ctx context.Context, object *Object, accepted client.Object) (steps preview.Steps) {
 	isEdited := object.stored != nil && object.stored.GetGeneration() != accepted.GetGeneration()
 	isPredicted := object.Steps.Has(preview.Create, preview.Update, preview.Replace, preview.Discard)
@@ -40,7 +36,7 @@ func (p Planner) estimateLoss(ctx context.Context, object *Object, accepted clie
 	switch accepted := accepted.(type) {
 	case *garagev1beta1.GarageBucket:
 		stored, _ := object.stored.(*garagev1beta1.GarageBucket)
-		steps.Discard("the spec changes lifecycle"+notCounted, uncounted(bucket.PossibleExpiry(stored, accepted)))
+		steps = mayDelete("lifecycle", bucket.PossibleExpiry(stored, accepted))
 	case *natsjetstream.NatsStream, *natsjetstream.NatsKeyValue, *natsjetstream.NatsObjectStore,
 		*natsjetstream.NatsConsumer:
 		steps = p.estimateJetStreamLoss(ctx, managed.View(object.stored), managed.View(accepted))
@@ -101,15 +97,14 @@ func (p Planner) estimateStreamLoss(
 		reported.State.Bytes = server.Bytes.Value()
 	}
 	known := discard.StreamUpdate(reported, withDesired("max_msgs", "max_bytes", "num_replicas", "discard"), nil)
-	steps.Discard("the spec changes "+stream.Spec.FieldNames(known.Fields)+" (counted from the status)", known.Loss)
+	steps.Discard(countedCause(stream.Spec.FieldNames(known.Fields)), known.Loss)
 
 	origins := map[string]*jsapi.Info{}
 	for _, name := range discard.Origins(current) {
 		origins[name] = p.assumeFull(ctx, stream, name)
 	}
 	possible := discard.StreamUpdate(full(withDesired(known.Fields...)), desired, origins)
-	steps.Discard("the spec changes "+stream.Spec.FieldNames(possible.Fields)+notCounted, uncounted(possible.Loss))
-	return steps
+	return append(steps, mayDelete(stream.Spec.FieldNames(possible.Fields), possible.Loss)...)
 }
 
 // estimateConsumerLoss returns what an edit discards from a consumer that has a position and a backlog.
@@ -126,8 +121,11 @@ func (p Planner) estimateConsumerLoss(
 	if fields := config.ImmutableChanges(current, desired); len(fields) > 0 && consumer.MayRecreate {
 		effect = discard.Effect{Fields: fields, Loss: append(discard.Unprocessed(busy, stream), discard.Position(busy)...)}
 	}
-	steps.Discard("the spec changes "+consumer.Spec.FieldNames(effect.Fields)+notCounted, uncounted(effect.Loss))
-	return steps
+
+	fields := consumer.Spec.FieldNames(effect.Fields)
+	isCounted := func(item loss.Item) bool { return item.Unit == "replica" }
+	steps.Discard(countedCause(fields), lists.Filter(effect.Loss, isCounted))
+	return append(steps, mayDelete(fields, slices.DeleteFunc(effect.Loss, isCounted))...)
 }
 
 // assumeFull returns a full stream that a resource reads from: its streamRef, or else the one with the name. It has
@@ -155,12 +153,19 @@ func full(stream config.Config) *jsapi.Info {
 	return &jsapi.Info{Config: stream, Time: time.Now(), State: state}
 }
 
-// uncounted removes the numbers that come from assumed contents.
-func uncounted(lost loss.Loss) loss.Loss {
-	return lists.Map(lost, func(item loss.Item) loss.Item {
-		if item.Unit == "replica" {
-			return item
-		}
-		return loss.Unknown(item.Kind, item.Name, item.Unit)
-	})
+func countedCause(fields string) string {
+	return "the spec changes " + fields + " (counted from the status)"
+}
+
+// mayDelete returns the Unknown step for an edit that loses something from assumed contents, without their numbers.
+func mayDelete(fields string, assumed loss.Loss) preview.Steps {
+	if len(assumed) == 0 {
+		return nil
+	}
+
+	return preview.Steps{{
+		Action: preview.Unknown,
+		Reason: "The change of " + fields + " may delete data. The amount was not checked on the servers.",
+		AtRisk: lists.Map(assumed, func(item loss.Item) loss.Item { return loss.Unknown(item.Kind, item.Name, item.Unit) }),
+	}}
 }

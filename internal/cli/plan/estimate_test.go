@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
-func TestEditThatCanDeleteDataIsALossWithoutTheServers(t *testing.T) {
+func TestEditThatCanDeleteDataIsUnknownWithoutTheServers(t *testing.T) {
 	const (
 		ready   = "conditions: [{type: Ready, status: 'True'}], server: {messages: 100, replicaCount: 3}"
 		pending = "applied: {generation: 1, limits: {max_age: '7200000000000'}}" // two hours
@@ -18,6 +18,7 @@ func TestEditThatCanDeleteDataIsALossWithoutTheServers(t *testing.T) {
 		own     = ", ownership: {origin: Created}"
 		created = "bucketId: b"
 		some    = "an unknown number of messages of stream a"
+		lost    = "lost: " // the status proves it
 	)
 	rule := func(days string) string { return "lifecycle: {rules: [{id: r, expirationDays: " + days + "}]}" }
 	const stream, consumer, bucket = "NatsStream", "NatsConsumer", "GarageBucket"
@@ -27,9 +28,9 @@ func TestEditThatCanDeleteDataIsALossWithoutTheServers(t *testing.T) {
 		{stream, ready, "maxAge: 2h", "maxAge: 1h", some},
 		{stream, ready, "maxAge: 1h", "maxAge: 2h", ""},
 		{stream, ready, "maxAge: 1h", "description: a", ""},
-		{stream, ready, "", "maxMsgs: 10", "90 messages of stream a"},
+		{stream, ready, "", "maxMsgs: 10", lost + "90 messages of stream a"},
 		{stream, ready, "", "maxMsgs: 1000", some},
-		{stream, ready, "replicas: 3", "replicas: 1", "2 replicas of stream a"},
+		{stream, ready, "replicas: 3", "replicas: 1", lost + "2 replicas of stream a"},
 		{stream, ready, "sources: [{name: limits}]", "sources: [{name: b}]", ""},
 		{stream, pending, "maxAge: 2h", "maxAge: 1h", some},
 		{stream, pending, "maxAge: 3h", "maxAge: 2h", ""},
@@ -39,6 +40,7 @@ func TestEditThatCanDeleteDataIsALossWithoutTheServers(t *testing.T) {
 		{"NatsKeyValue", ready + own, "", "history: 5", ""},
 		{"NatsKeyValue", kept + own, "", "history: 5", "an unknown number of messages of stream KV_a"},
 		{consumer, ready, ofLimits, ofLimits + "filterSubject: a", ""},
+		{consumer, ready, ofLimits + "replicas: 3", ofLimits + "replicas: 1", lost + "2 replicas of consumer a"},
 		{consumer, ready, ofOther, ofOther + "ackWait: 1m", ""},
 		{consumer, ready, ofOther, ofOther + "filterSubject: a", "an unknown number of messages of stream other"},
 		{consumer, ready, ofLimits, ofLimits + "inactiveThreshold: 1h", "the position of consumer a"},
@@ -66,7 +68,11 @@ func TestEditThatCanDeleteDataIsALossWithoutTheServers(t *testing.T) {
 
 		steps := Planner{Session: &kube.Session{Client: api}}.estimateLoss(t.Context(), object, edited)
 
-		if got := steps.Loss().String(); got != tc.want || steps.Has(preview.Blocked) {
+		got := steps.AtRisk().String()
+		if steps.Has(preview.Discard) {
+			got += lost + steps.Loss().String()
+		}
+		if got != tc.want || steps.Has(preview.Blocked) || steps.Has(preview.Unknown) != (len(steps.AtRisk()) > 0) {
 			t.Errorf("%s, %q to %q: got %v, want %q", tc.kind, tc.before, tc.after, steps, tc.want)
 		}
 	}

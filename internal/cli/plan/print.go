@@ -17,6 +17,8 @@ const (
 	maxTargetBytes = 600
 	// maxHeadingBytes keeps the heading of a shared note on one line.
 	maxHeadingBytes = 95
+	// labelAtRisk marks the data that an Unknown step may delete. CI jobs search for it, so it must not change.
+	labelAtRisk = "AtRisk"
 )
 
 var (
@@ -148,7 +150,12 @@ func (o Object) section() section {
 	for _, change := range o.Changes {
 		s.lines = append(s.lines, line{color: view.Plain, label: "Change", text: change})
 	}
-	s.lines = append(s.lines, lists.Map(o.Steps, lineOf)...)
+	for _, step := range o.Steps {
+		s.lines = append(s.lines, lineOf(step))
+		if len(step.AtRisk) > 0 {
+			s.lines = append(s.lines, line{color: view.Yellow, label: labelAtRisk, text: step.AtRisk.String()})
+		}
+	}
 	for _, risk := range o.Risks {
 		s.lines = append(s.lines, line{color: view.Yellow, label: "Risk", text: risk + ".", isRemark: true})
 	}
@@ -196,7 +203,7 @@ func withRemarksOnce(sections []section) []section {
 
 func lineOf(step preview.Step) line {
 	l := line{color: view.Green, label: string(step.Action), text: step.Reason}
-	l.isRemark = slices.Contains(remarks, step.Action)
+	l.isRemark = slices.Contains(remarks, step.Action) && len(step.AtRisk) == 0
 	if len(step.Loss) > 0 {
 		l.text = step.Loss.String() + ", because " + step.Reason
 	} else if len(step.Targets) > 0 {

@@ -65,3 +65,24 @@ DATA LOSS: this change discards the following without further confirmation
 		}
 	}
 }
+
+func TestPlanMarksDataAtRiskWithoutCallingItLost(t *testing.T) {
+	edited := func(name string) Object {
+		return Object{Kind: "K", Name: name, Steps: mayDelete("maxAge", loss.Loss{loss.Whole("stream", name)})}
+	}
+	result := Result{Objects: []Object{edited("a"), edited("b")}}
+
+	const want = `K a
+  Unknown        The change of maxAge may delete data. The amount was not checked on the servers.
+  AtRisk         stream a
+
+K b
+  Unknown        The change of maxAge may delete data. The amount was not checked on the servers.
+  AtRisk         stream b
+`
+	var out strings.Builder
+	result.Print(view.New(&out))
+	if diff := cmp.Diff(want, out.String()); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}

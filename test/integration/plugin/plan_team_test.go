@@ -112,10 +112,14 @@ func TestTeamPlansWithTheEditRoles(t *testing.T) {
 	f.expect("plan -f "+f.file(refunds), cli.ExitNo,
 		"Blocked Subject orders.refund overlaps orders.> of NatsStream orders")
 	f.expect("plan -f "+f.file(withSpec(orders, "maxMsgs: 10")), cli.ExitLoss, "90 messages of stream orders")
-	f.expect("plan -f "+f.file(withSpec(orders, "maxAge: 1h")), cli.ExitLoss,
-		"an unknown number of messages of stream orders, because the spec changes maxAge")
+	f.expect("plan -f "+f.file(withSpec(orders, "maxAge: 1h")), cli.ExitUnknown,
+		"Unknown The change of maxAge may delete data. The amount was not checked",
+		"AtRisk an unknown number of messages of stream orders")
+	f.expect("plan -o json -f "+f.file(withSpec(orders, "maxAge: 1h")), cli.ExitUnknown, `"atRisk"`)
+	f.Expect(f.expect("plan -f "+f.file(withSpec(orders, "maxMsgs: 1000")), cli.ExitUnknown, "Update").stdout).
+		NotTo(gomega.MatchRegexp("Discard|DATA LOSS"))
 	f.Expect(f.expect("plan -f "+f.file(withSpec(orders, "duplicates: 1m")), cli.ExitUnknown, "Update").stdout).
-		NotTo(gomega.ContainSubstring("Discard"))
+		NotTo(gomega.MatchRegexp("Discard|AtRisk"))
 
 	f.expect("plan -f "+f.file(manifest("NatsCluster", "own", "version: 2.15.4, replicas: 3")), cli.ExitUnknown,
 		"Create own", "needs permission to list deployments in all namespaces")
@@ -179,14 +183,16 @@ func TestDocumentedCIJobRunsWithItsRole(t *testing.T) {
 	dir := t.TempDir()
 	f.Must(os.Mkdir(filepath.Join(dir, "manifests"), 0o700))
 	shell := f.newShell(dir, env.Kubeconfig(t, f.Env.UserWithRole(t, role), "default"))
+	script := "set -e\n" + strings.Join(pipeline.Plan.Script, "\n") // as GitLab runs it
 	job := func(manifests string) string {
 		f.Must(os.WriteFile(filepath.Join(dir, "manifests", "all.yaml"), []byte(manifests), 0o600))
-		return shell(strings.ReplaceAll(strings.Join(pipeline.Plan.Script, " && "), "team-a", f.Namespace)).String()
+		return shell(strings.ReplaceAll(script, "team-a", f.Namespace)).String()
 	}
 
 	f.Eventually(job).WithArguments(orders).Should(exitWith(0, "1 unchanged"))
 	f.Expect(job(withSpec(orders, "maxMsgs: 10"))).To(exitWith(cli.ExitLoss))
-	f.Expect(job(withSpec(orders, "maxAge: 1h"))).To(exitWith(cli.ExitLoss))
+	f.Expect(job(withSpec(orders, "maxAge: 1h"))).To(exitWith(1, "maxAge may delete data", "AtRisk"))
+	f.Expect(job(withSpec(orders, "duplicates: 1m"))).To(exitWith(cli.ExitUnknown, "Update"))
 	f.Expect(job(withSpec(orders, "maxMessages: 10"))).To(exitWith(cli.ExitNo, "Rejected"))
 	f.Expect(job(orders + manifest("GarageBucket", "data", "clusterRef: {name: garage}"))).
 		To(exitWith(cli.ExitUnknown, fmt.Sprintf("GarageBucket %s/data Create", f.Namespace)))
