@@ -88,6 +88,18 @@ func TestKeyReportsARequestThatOutlastsItsReconcile(t *testing.T) {
 	f.await(keyKind, "app", v1beta1.ReasonReconcileFailed)
 }
 
+func TestNewBucketsAndKeysReportTheirSettingsAndGrants(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	f := startHandle(t, 0)
+
+	f.ready(bucketKind, "photos", "quotas: {maxObjects: 9}")
+	f.awaitEvent("BucketUpdated", "quotas")
+
+	f.ready(keyKind, "app", readWrite)
+	f.awaitEvent("PermissionsGranted", f.key("app").AccessKeyID)
+}
+
 // There are more objects than workers, so some wait for their deletion.
 func TestManyBucketsAndKeysCostAFewRequestsEach(t *testing.T) {
 	tier.Exhaustive(t)
@@ -115,7 +127,7 @@ func TestManyBucketsAndKeysCostAFewRequestsEach(t *testing.T) {
 	f.Expect(sent[env.Request{Verb: "patch", Resource: "secrets"}]).
 		To(gomega.BeNumerically("<", count/2), "a new Secret takes one write")
 	f.Expect(sent[env.Request{Verb: "create", Resource: "events"}]).
-		To(gomega.BeNumerically("<", 3*count), "a new bucket or key has one event")
+		To(gomega.BeNumerically("<", 4*count), "two creations and a grant have one event each")
 	reads := calls.count("GetBucketInfo")
 	f.Expect(reads).To(gomega.BeNumerically("<", count/2), "a grant's reply updates the bucket")
 	updates := calls.count("UpdateKey")

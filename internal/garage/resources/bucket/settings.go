@@ -137,8 +137,7 @@ func (s *syncer) applySettings(ctx context.Context, lost loss.Loss) error {
 	if err := s.record(s.Garage.UpdateBucket(ctx, s.observed.ID, update)); err != nil {
 		return err
 	}
-	isApplied := !reflect.DeepEqual(s.pendingUpdate(), update) // older servers ignore lifecycle and CORS rules
-	if isApplied && !s.isNew {                                 // the creation has its own event
+	if !reflect.DeepEqual(s.pendingUpdate(), update) { // older servers ignore lifecycle and CORS rules
 		s.Emit("BucketUpdated", "Applied the bucket's %s", msgfmt.Names(s.bucket.Status.ManagedSettings))
 		s.Events.Discard(s.bucket, nil, updateCause, lost)
 	}

@@ -140,7 +140,6 @@ func (s *syncer) createKey(ctx context.Context, id, secret string) error {
 	created.Secret = secret
 	s.observed = created
 	s.isFresh = true
-	s.isNew = true
 	s.Emit("KeyCreated", "Created key %s", id)
 	return nil
 }

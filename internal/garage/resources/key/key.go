@@ -97,8 +97,6 @@ type syncer struct {
 	observed adminapi.Key
 	// isFresh is false if observed is from an earlier reconcile.
 	isFresh bool
-	// isNew is true if this reconcile created the key.
-	isNew bool
 	// coversCluster is true if spec.allBuckets covers every bucket of the cluster.
 	coversCluster bool
 	declared      declaration

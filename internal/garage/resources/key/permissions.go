@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"sigs.k8s.io/controller-runtime/pkg/log"
-
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
@@ -156,7 +154,7 @@ func (s *syncer) addAll(
 					failed = cmp.Or(failed, triage(entry.BucketID, err))
 					return
 				}
-				s.noteGranted(ctx, entry, bucket)
+				s.noteGranted(entry, bucket)
 				progress.Done++
 				s.Advance(progress)
 			}
@@ -180,17 +178,13 @@ func (s *syncer) checkMayContinue(ctx context.Context) error {
 
 // noteGranted adds an entry to the observed key. accessOf merges entries for the same bucket, so the key need not be
 // read again.
-func (s *syncer) noteGranted(ctx context.Context, entry v1beta1.BucketAccess, bucket adminapi.Bucket) {
+func (s *syncer) noteGranted(entry v1beta1.BucketAccess, bucket adminapi.Bucket) {
 	s.observed.Buckets = append(s.observed.Buckets, adminapi.KeyBucket{
 		ID:            entry.BucketID,
 		GlobalAliases: bucket.GlobalAliases,
 		LocalAliases:  entry.LocalAliases,
 		Permissions:   adminapi.Permissions(entry.Permissions),
 	})
-	if s.isNew { // its creation has an event
-		log.FromContext(ctx).Info("Granted access to a new key", "key", s.observed.ID, "access", describe(entry))
-		return
-	}
 	s.Emit("PermissionsGranted", "Granted %s to key %s", describe(entry), s.observed.ID)
 }
 
