@@ -77,11 +77,13 @@ func expectAdmitted(u user) {
 
 // expectSteadyState watches the audit log, which also has the requests that change nothing.
 func expectSteadyState(u user) {
-	// The Garage operator learns of the backup's blocks at its next resync, and then updates the record on the
-	// destination's PVCs. So the earlier steps are over only after a whole resync period without a write.
+	// The Garage operator learns of the backup's blocks at its next count, and then updates the record on the
+	// destination's PVCs. So the earlier steps are over only after that count, and a whole resync period without a write.
 	const lull = 75 * time.Second
+	const nextCount = 5*time.Minute + lull
 	const quiet = 5 * time.Minute
 
+	start := time.Now()
 	u.step("settling")
 	u.kubectl("wait garagecluster/garage --for=condition=FullyReplicated --timeout=10m")
 
@@ -91,13 +93,14 @@ func expectSteadyState(u user) {
 
 	var count int
 	var since time.Time
-	u.Must(framework.Until(u.Context(), 3*time.Minute, "the last writes", func(context.Context) (bool, string) {
+	u.Must(framework.Until(u.Context(), 9*time.Minute, "the last writes", func(context.Context) (bool, string) {
 		writes := u.writes()
 		if len(writes) != count {
 			count = len(writes)
 			since = time.Now()
 		}
-		return count > 0 && time.Since(since) > lull, fmt.Sprint(writes[max(0, count-10):])
+		isCounted := time.Since(start) > nextCount
+		return count > 0 && isCounted && time.Since(since) > lull, fmt.Sprint(writes[max(0, count-10):])
 	}))
 
 	u.step("steady state")
