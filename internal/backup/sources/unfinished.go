@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
@@ -93,7 +95,7 @@ func withOnlyRecords(key adminapi.Key) adminapi.Key {
 
 // FillingKeys is like JobKeys, for a Job that writes whole buckets. Call RecordUnfinished before that Job starts.
 //
-// The buckets that another Job has recorded get separate keys, so that repeated failures leave no further keys behind.
+// The buckets that an earlier Job has recorded get separate keys, so that repeated failures leave no more keys behind.
 func (c *Cluster) FillingKeys(ctx context.Context, source string, buckets []Bucket) ([]task.Garage, error) {
 	keys, err := c.readRecordKeys(ctx, lists.Map(buckets, func(bucket Bucket) string { return bucket.As }))
 	if err != nil {
@@ -102,7 +104,7 @@ func (c *Cluster) FillingKeys(ctx context.Context, source string, buckets []Buck
 	others := slices.DeleteFunc(keys, func(key adminapi.Key) bool {
 		return c.access.isRecordOf(c.access.Status.Job.Name, key)
 	})
-	recordedIDs := lists.FlatMap(others, bucketIDs)
+	recordedIDs := lastingRecords(others, c.access.Clock.Now())
 	isRecorded := func(bucket Bucket) bool { return slices.Contains(recordedIDs, bucket.id) }
 	recorded := lists.Filter(buckets, isRecorded)
 	unrecorded := slices.DeleteFunc(slices.Clone(buckets), isRecorded)
@@ -122,6 +124,13 @@ func (c *Cluster) FillingKeys(ctx context.Context, source string, buckets []Buck
 	c.recordName = keyplan.RecordName(c.keyName(holder))
 	c.recordKeys = lists.Map(recording, func(issued task.Garage) string { return issued.S3.AccessKeyID })
 	return append(recording, plain...), nil
+}
+
+// lastingRecords returns the IDs of the buckets that ended Jobs have recorded. A Job that is still running takes its
+// record back if it writes nothing, so no other Job can rely on that.
+func lastingRecords(keys []adminapi.Key, now time.Time) []string {
+	ofEnded := lists.Filter(keys, func(key adminapi.Key) bool { return !key.Expiration.After(now) })
+	return lists.FlatMap(ofEnded, bucketIDs)
 }
 
 // RecordUnfinished records that the current Job is about to fill the buckets of FillingKeys.
@@ -160,22 +169,41 @@ func (c *Cluster) Settle(ctx context.Context, job string, outcomes map[string]Ou
 		return c.explain(err)
 	}
 
-	for _, key := range keys {
-		isOwn := c.access.isRecordOf(job, key)
-		if !isOwn && key.Expiration.After(c.access.Clock.Now()) { // its Job can still write, and needs the permissions
-			continue
-		}
-		ended := endedRecords(key, isOwn, outcomes)
-		if len(ended) == len(key.Buckets) {
-			err = c.access.step(func() error { return c.deleteKey(ctx, key.ID) })
-		} else {
-			err = sendEach(ctx, c.access, ended, c.garage.DenyBucketKey)
-		}
-		if err != nil {
+	isOwn := func(key adminapi.Key) bool { return c.access.isRecordOf(job, key) }
+	obsolete, ended := planSettlement(keys, isOwn, outcomes, c.access.Clock.Now())
+	for _, id := range obsolete {
+		if err := c.access.step(func() error { return c.deleteKey(ctx, id) }); err != nil {
 			return c.explain(err)
 		}
 	}
-	return nil
+	return c.explain(sendEach(ctx, c.access, ended, c.garage.DenyBucketKey))
+}
+
+// planSettlement returns the IDs of the record keys to delete, and the permissions to take from the others. The key of
+// another Job stays while one with the same name has a record, because it may be taking that record over.
+func planSettlement(
+	keys []adminapi.Key, isOwn func(adminapi.Key) bool, outcomes map[string]Outcome, now time.Time,
+) (obsolete []string, ended []adminapi.PermissionChange) {
+	stillRecording := sets.New[string]()
+	for _, key := range keys {
+		if len(endedRecords(key, isOwn(key), outcomes)) < len(key.Buckets) {
+			stillRecording.Insert(key.Name)
+		}
+	}
+
+	for _, key := range keys {
+		if !isOwn(key) && key.Expiration.After(now) { // its Job can still write, and needs the permissions
+			continue
+		}
+		changes := endedRecords(key, isOwn(key), outcomes)
+		mayBeSuccessor := !isOwn(key) && stillRecording.Has(key.Name)
+		if len(changes) == len(key.Buckets) && !mayBeSuccessor {
+			obsolete = append(obsolete, key.ID)
+		} else {
+			ended = append(ended, changes...)
+		}
+	}
+	return obsolete, ended
 }
 
 // endedRecords returns the permissions to take from a record key. isOwn is true for a key of the Job with the outcomes.
