@@ -216,9 +216,11 @@ func TestRevocationSurvivesACrashAtEachWrite(t *testing.T) {
 	}
 
 	credentials := team.credentials("guest")
+	revoked := len(l.account("orders").Revocations)
 	l.Delete(grantKind, "team")
 	l.crashUntil("withdrawing a grant", 6, func() bool {
-		return !team.Exists("Secret", "guest-creds") && l.checkRejected(credentials) == nil
+		isRecorded := len(l.account("orders").Revocations) > revoked // the push does not wait for that write
+		return isRecorded && !team.Exists("Secret", "guest-creds") && l.checkRejected(credentials) == nil
 	})
 
 	credentials = l.credentials("orders-admin")
