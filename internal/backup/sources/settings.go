@@ -229,7 +229,8 @@ func (r *configuration) addAlias(ctx context.Context, alias string) error {
 // none of it: a lost bucket leaves no trace of what was withdrawn after the backup.
 func (b Bucket) withheldAccess() (withheld []string) {
 	saved := settingsOf(b.Target)
-	if site := saved.Website; b.lacksWebsite() {
+	if b.lacksWebsite() {
+		site := saved.Website
 		withheld = append(withheld,
 			fmt.Sprintf("the public website (index %.64q, error page %.64q)", site.IndexDocument, site.ErrorDocument))
 	}

@@ -35,7 +35,9 @@ func statusStandsForOtherReplies(l fixture) {
 			}},
 		})
 	}
-	connect := func(_ context.Context, node observe.Node) (observe.API, error) { return clients[node.Name()], nil }
+	connect := func(ctx context.Context, node observe.Node) (observe.API, error) {
+		return clients[node.Name()], ctx.Err()
+	}
 
 	var baseline observe.Baseline
 	now := time.Now()
