@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/apimachinery/pkg/util/version"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
@@ -27,16 +28,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/imageref"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
 const labelChart = "helm.sh/chart"
 
-var (
-	// knownChart accepts later minor versions, because every field of the release is checked.
-	knownChart = regexp.MustCompile(`^garage-0\.\d+\.\d+`)
-	beforeV2   = regexp.MustCompile(`:v?[01]\.\d+[^/]*$`)
-)
+// knownChart accepts later minor versions, because every field of the release is checked.
+var knownChart = regexp.MustCompile(`^garage-0\.\d+\.\d+`)
 
 // checkRelease checks the chart's version and that Helm is idle.
 func (c *conversion) checkRelease() {
@@ -44,7 +43,8 @@ func (c *conversion) checkRelease() {
 		c.plan.Block("The chart %q is unknown. Only versions 0.x of Garage's own chart can be taken over. %s",
 			chart, volumecheck.WayIn)
 	}
-	if image := c.container().Image; beforeV2.MatchString(image) {
+	image := c.container().Image
+	if tagged, err := version.ParseGeneric(imageref.Parse(image).Tag); err == nil && tagged.Major() < 2 {
 		c.plan.Block("%s is older than Garage 2.0. Upgrade Garage with the chart first", image)
 	}
 
