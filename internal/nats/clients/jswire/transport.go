@@ -9,17 +9,23 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
-// requestTimeout exceeds the four seconds that a cluster waits for offline streams when it builds a list.
-const requestTimeout = 10 * time.Second
+const (
+	// requestTimeout exceeds the four seconds that a cluster waits for offline streams when it builds a list.
+	requestTimeout = 10 * time.Second
+	// denialPeriod is how often an unanswered request checks whether the server has denied it.
+	denialPeriod = 50 * time.Millisecond
+)
 
 // A Transport sends one request and returns the payload of the reply.
 type Transport func(ctx context.Context, subject string, body []byte) ([]byte, error)
@@ -29,19 +35,36 @@ func Over(conn *nats.Conn) Transport {
 	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
 		ctx, cancel := latency.WithTimeout(ctx, requestTimeout)
 		defer cancel()
+		ctx = untilDenied(ctx, conn, subject)
+
 		reply, err := conn.RequestWithContext(ctx, subject, body)
 		switch {
 		case err == nil:
 			return reply.Data, nil
+		case isPublishDenied(context.Cause(ctx), subject):
+			return nil, context.Cause(ctx)
 		case errors.Is(err, nats.ErrNoResponders):
 			return nil, fmt.Errorf("JetStream is disabled or unavailable in this account: %w", err)
 		case errors.Is(err, nats.ErrMaxPayload):
 			return nil, fmt.Errorf("%w: it has %d bytes, and the limit is %d: %w", errNotSent, len(body), conn.MaxPayload(), err)
-		case isDenied(conn.LastError(), subject):
+		case IsInboxDenied(conn.LastError()) || isPublishDenied(conn.LastError(), subject):
 			return nil, conn.LastError()
 		}
 		return nil, fmt.Errorf("no reply to %s: %w", subject, err)
 	}
+}
+
+// untilDenied returns a context that also ends at the next permission violation for subject, with that as its cause. A
+// server reports a violation to the connection, and leaves the request unanswered. The caller must end ctx.
+func untilDenied(ctx context.Context, conn *nats.Conn, subject string) context.Context {
+	ctx, deny := context.WithCancelCause(ctx)
+	earlier := conn.LastError() // the permissions may have changed since
+	go wait.Until(func() {
+		if last := conn.LastError(); isPublishDenied(last, subject) && !errors.Is(last, earlier) {
+			deny(last)
+		}
+	}, denialPeriod, ctx.Done())
+	return ctx
 }
 
 // InDomain returns a Transport that sends JetStream API requests to a domain. It returns t if domain is empty.
@@ -77,9 +100,9 @@ func (t Transport) Guarded(allow func(context.Context) error) Transport {
 	}
 }
 
-// isDenied reports whether err is a permission violation for subject or for the reply inbox.
-func isDenied(err error, subject string) bool {
-	return IsInboxDenied(err) || (errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), subject))
+// isPublishDenied reports whether err is a permission violation for exactly this subject.
+func isPublishDenied(err error, subject string) bool {
+	return errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), strconv.Quote(subject))
 }
 
 // IsInboxDenied reports whether a connection's last error means that it may not receive replies.
