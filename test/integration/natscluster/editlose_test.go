@@ -221,15 +221,20 @@ func TestEditAndLose(t *testing.T) {
 			l.expectLossesReportedAfterRestart(stopped)
 
 			t.Log("The idle streams without a loss are all compared.")
-			for _, s := range trials[:lossyTrials] {
-				l.Must(js.DeleteStream(t.Context(), s.name))
+			var intact []*trial
+			for _, s := range trials {
+				if s.victim != "" || l.lostThroughMissedEdit(s) {
+					l.Must(js.DeleteStream(t.Context(), s.name))
+				} else {
+					intact = append(intact, s)
+				}
 			}
 			l.Expect(l.untilVerified("without the losses").Verification.Members).To(gomega.HaveEach(gomega.Or(
 				gomega.HaveField("Result", common.Verified),
 				gomega.HaveField("Message", gomega.ContainSubstring("a changed subject transform")))))
 
 			t.Log("Only a transform that was changed under a limit per subject leaves a difference undecided.")
-			for _, s := range trials[lossyTrials:] {
+			for _, s := range intact {
 				if s.edit == "transform" && s.after.MaxMsgsPerSubject > 0 {
 					l.Must(js.DeleteStream(t.Context(), s.name))
 				}
@@ -254,7 +259,10 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 			}
 		}
 
+		blamesOnlyRestarted := slices.Equal(entry.Damaged, []string{restartedServer})
 		switch {
+		case s.victim == "" && len(lost) == 0 && blamesOnlyRestarted && l.lostThroughMissedEdit(s):
+			outcomes["a loss through a missed edit is reported"]++
 		case s.victim == "" && (entry.ID != "" || len(lost) > 0):
 			l.Errorf("%s: report = %q and %d lost messages, want neither", s, entry.Message, len(lost))
 		case s.victim == "":
@@ -273,6 +281,13 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 
 	l.Logf("outcomes: %v", outcomes)
 	return outcomes
+}
+
+// lostThroughMissedEdit reports whether the restarted server was down during the edit, and has fewer messages than both
+// other replicas. Its old settings have then removed messages that the others keep.
+func (l *disks) lostThroughMissedEdit(s *trial) bool {
+	count := func(server string) uint64 { return l.stateOf(server, s.name).Messages }
+	return s.isMissed && count(restartedServer) < min(count("demo-0"), count("demo-2"))
 }
 
 // explainBlame fails the test if a report names a server without a fault, unless that lacks messages of another.
