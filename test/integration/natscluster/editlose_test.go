@@ -259,9 +259,11 @@ func (l *disks) expectLossesReported(trials []*trial, status v1beta1.NatsCluster
 			}
 		}
 
-		blamesOnlyRestarted := slices.Equal(entry.Damaged, []string{restartedServer})
 		switch {
-		case s.victim == "" && len(lost) == 0 && blamesOnlyRestarted && l.lostThroughMissedEdit(s):
+		case s.victim == "" && len(lost) == 0 && l.lostThroughMissedEdit(s):
+			if !slices.Equal(entry.Damaged, []string{restartedServer}) {
+				l.Errorf("%s: the report names %q, want only the server that missed the edit", s, entry.Damaged)
+			}
 			outcomes["a loss through a missed edit is reported"]++
 		case s.victim == "" && (entry.ID != "" || len(lost) > 0):
 			l.Errorf("%s: report = %q and %d lost messages, want neither", s, entry.Message, len(lost))

@@ -47,7 +47,7 @@ func Over(conn *nats.Conn) Transport {
 			return nil, fmt.Errorf("JetStream is disabled or unavailable in this account: %w", err)
 		case errors.Is(err, nats.ErrMaxPayload):
 			return nil, fmt.Errorf("%w: it has %d bytes, and the limit is %d: %w", errNotSent, len(body), conn.MaxPayload(), err)
-		case IsInboxDenied(conn.LastError()) || isPublishDenied(conn.LastError(), subject):
+		case IsInboxDenied(conn.LastError()):
 			return nil, conn.LastError()
 		}
 		return nil, fmt.Errorf("no reply to %s: %w", subject, err)
