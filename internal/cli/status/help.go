@@ -25,6 +25,7 @@ var helpPages = map[string]map[string]string{
 		"StorageWritable":   "troubleshooting/nats.md#a-server-cannot-write",
 		"StreamsCopied":     "troubleshooting/nats.md#a-copy-stands-still",
 		"RestartKeepsData":  "troubleshooting/nats.md#a-restart-would-lose-data",
+		"EvictionKeepsData": "how-to/nats-replace-server.md#move-from-emptydirs-to-pvcs",
 		"Creation":          "troubleshooting/nats.md#a-new-cluster-gets-no-pods",
 		"Validation":        "troubleshooting/nats.md#no-changes-are-applied",
 		"RollingRestart":    "troubleshooting/nats.md#a-rollout-is-stuck",

@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -118,12 +117,18 @@ func TestClusterOnEmptyDirsStays(t *testing.T) {
 	t.Parallel()
 	l := startOnEmptyDirs(t)
 
-	l.Eventually(func() policyv1.PodDisruptionBudgetSpec {
-		return env.Get(l, "demo", &policyv1.PodDisruptionBudget{}).Spec
-	}).Should(gomega.HaveField("MaxUnavailable", gomega.HaveValue(gomega.Equal(intstr.FromInt32(1)))))
+	l.Eventually(l.waitMessage).Should(gomega.ContainSubstring("would lose the only replica of $G/"))
+	l.Eventually(l.evictionLimit).Should(gomega.BeZero())
+	budget := env.Get(l, "demo", &policyv1.PodDisruptionBudget{})
+	l.Expect(budget.Spec.Selector.MatchExpressions).To(gomega.BeEmpty(), "the budget must cover every Pod")
 	l.Expect(condition(l.cluster("demo"), v1beta1.ConditionEphemeralStorage).Message).
 		To(gomega.ContainSubstring("set spec.jetstream.ephemeral to false"))
 	expectStoredMessages(t, l.clientURL("demo-0"))
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.JetStream.Ephemeral = new(true) })
+
+	l.Eventually(l.evictionLimit).Should(gomega.Equal(1))
+	l.Eventually(l.waitMessage).Should(gomega.BeEmpty())
 }
 
 func TestClusterMovesFromEmptyDirsToPVCs(t *testing.T) {

@@ -13,7 +13,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/disruption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/evictions"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
@@ -79,8 +78,10 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 		waits = append(waits, of(opCleanup, removal.CheckLeftoverPVCs(r.Cluster.Namespace, next.LeftoverPVCs...))...)
 	}
 
-	if !wait.Has(changes, disruption.GateHarmless) { // otherwise the same remedies are listed already
-		waits = append(waits, of(opEviction, evictions.CheckBudget(r.snapshot()))...)
+	for _, refusal := range evictions.CheckBudget(r.snapshot()) {
+		if !wait.Has(changes, refusal.Gate) { // otherwise the same remedies are listed already
+			waits = append(waits, of(opEviction, refusal)...)
+		}
 	}
 
 	neverCreated := len(r.snapshot().Known().Running()) == 0 && len(waits) > 0

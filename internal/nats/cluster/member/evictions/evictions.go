@@ -105,18 +105,19 @@ func applyBudget(
 	return nil
 }
 
-// CheckBudget blocks while the budget refuses evictions because they would lose data. A budget that the user has fixed
-// or disabled waits for nothing.
-func CheckBudget(snap observe.Snapshot) wait.Wait {
+// CheckBudget returns a wait for each way in which an eviction would lose data, and is therefore refused. A budget that
+// the user has fixed or disabled waits for nothing.
+func CheckBudget(snap observe.Snapshot) []wait.Wait {
 	if spec := snap.Cluster.Spec.PodDisruptionBudget; !spec.IsEnabled() || spec.IsFixed() {
-		return wait.Wait{}
+		return nil
 	}
-	return disruption.CheckStart(snap, snap.Known().Names()...)
+	checks := []wait.Wait{disruption.CheckStart(snap, snap.Known().Names()...), disruption.CheckEviction(snap)}
+	return lists.Filter(checks, wait.Wait.Blocks)
 }
 
 func whyRestricted(snap observe.Snapshot) string {
-	if harmful := CheckBudget(snap); harmful.Blocks() {
-		return "Healthy servers cannot be evicted: " + harmful.Cause + ". See status.waits"
+	if harmful := CheckBudget(snap); len(harmful) > 0 {
+		return "Healthy servers cannot be evicted: " + harmful[0].Cause + ". See status.waits"
 	}
 	if quorum := snap.Quorum().Check(snap.Known().Names()...); quorum.Blocks() {
 		return "Healthy servers cannot be evicted: " + quorum.Cause
@@ -138,7 +139,7 @@ func budgetMembers(snap observe.Snapshot) []pdb.Member {
 	frozen := snap.Repairing() ||
 		slices.ContainsFunc(names, func(name string) bool { return len(damage.RestartLoss(snap.Cluster, name)) > 0 })
 	allAreNeeded := lists.All(names, snap.Settled.NeededForMetaQuorum) // one that is offline closes the budget itself
-	protected := CheckBudget(snap).Members
+	protected := lists.FlatMap(CheckBudget(snap), func(w wait.Wait) []string { return w.Members })
 	members := make([]pdb.Member, 0, len(names))
 	for _, name := range names {
 		state := memberState(servers.Get(name), snap.Settled)
