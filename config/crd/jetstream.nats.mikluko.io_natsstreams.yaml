@@ -110,8 +110,10 @@ spec:
                 - message: allowMsgSchedules cannot be disabled
                   rule: self || !oldSelf
               allowMsgTTL:
-                description: allowMsgTTL allows a TTL per message. Defaults to false.
-                  It cannot be disabled again.
+                description: |-
+                  allowMsgTTL allows a TTL per message. Defaults to false. It cannot be disabled again. Together with maxAge and file
+                  storage, it needs subjectDeleteMarkerTTL. Set that to 0s to accept that a crash deletes the messages with
+                  Nats-TTL: never that are older than maxAge.
                 type: boolean
                 x-kubernetes-validations:
                 - message: allowMsgTTL cannot be disabled
@@ -448,9 +450,10 @@ spec:
                 type: boolean
               replicas:
                 description: |-
-                  replicas is the number of replicas. Without it, or with 0, an existing stream or bucket keeps its number and a new
-                  one gets 3. A new one gets 1 if the NATS cluster has fewer than three servers, or if its other settings or the
-                  account's tiers allow only one. status.server.replicaCount has the result.
+                  replicas is the number of replicas. Without it, or with 0, a new stream or bucket gets 3. It gets 1 while the NATS
+                  cluster has fewer than three servers, or its other settings or the account allow only one, and 3 as soon as they
+                  allow that. Removing a lower number has the same effect. An adopted stream keeps its number, and the default never
+                  lowers one. status.server.replicaCount has the result.
                 format: int32
                 maximum: 5
                 minimum: 0

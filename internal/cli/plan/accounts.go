@@ -48,6 +48,15 @@ func (p Planner) previewJetStream(ctx context.Context, object client.Object) pre
 	return jetstreamcontroller.Preview(ctx, c, p.nats, id, p.site(ctx), jetStreamCommit{commit: p.commit, p: p}, object)
 }
 
+// previewGrowth returns the streams that get more replicas because the edit of a NatsCluster adds servers.
+func (p Planner) previewGrowth(ctx context.Context, object client.Object) preview.Steps {
+	cluster, isCluster := object.(*natscluster.NatsCluster)
+	if !isCluster || cluster.Spec.JetStream == nil {
+		return nil
+	}
+	return jetstreamcontroller.PreviewGrowth(ctx, client.NewDryRunClient(p.Session), p.nats, cluster)
+}
+
 // jetStreamCommit implements the Commit of the JetStream controller.
 type jetStreamCommit struct {
 	commit

@@ -266,6 +266,7 @@ func (p Planner) predict(ctx context.Context, object *Object, accepted client.Ob
 	if len(object.Steps) == 0 || (!isCluster && lists.All(object.Steps, isCaution)) {
 		object.Steps = append(defaultSteps(*object), object.Steps...)
 	}
+	object.Steps = append(object.Steps, p.previewGrowth(ctx, accepted)...)
 	object.Steps = append(object.Steps, p.previewAddresses(ctx, object, accepted)...)
 	object.Steps = append(object.Steps, p.previewConnection(ctx, object, accepted)...)
 	object.Steps = append(object.Steps, p.previewSystemConnection(ctx, accepted)...)

@@ -86,8 +86,9 @@ func TestWaitForAReplicaEndsOnRequestOrAfterThreeMinutes(t *testing.T) {
 func TestEditsThatProtectPermanentMessagesApplyOnAHealthyCluster(t *testing.T) {
 	tier.Exhaustive(t)
 	f := startCluster(t, 3)
-	stream := f.createSynced("Stream", "s", "maxAge: 1h, allowMsgTTL: true")
-	mirror := f.createSynced("Stream", "copy", "mirror: {name: s}, maxAge: 1h, allowMsgTTL: true")
+	stream := f.createSynced("Stream", "s", "maxAge: 1h, allowMsgTTL: true, subjectDeleteMarkerTTL: 0s")
+	mirror := f.createSynced("Stream", "copy",
+		"mirror: {name: s}, maxAge: 1h, allowMsgTTL: true, subjectDeleteMarkerTTL: 0s")
 	f.ok(f.js.PublishMsg(t.Context(), &nats.Msg{Subject: "s", Header: nats.Header{"Nats-TTL": {"never"}}}))
 	f.Eventually(f.stream).WithArguments("copy").Should(gomega.HaveField("State.Msgs", uint64(1)))
 

@@ -167,3 +167,28 @@ func TestNewStreamFollowsTheTiersOfItsAccount(t *testing.T) {
 	f.Expect(f.stream("files").Config.Replicas).To(gomega.Equal(3))
 	f.Expect(f.stream("cache").Config.Replicas).To(gomega.Equal(1))
 }
+
+func TestDefaultReplicasRiseWhenTheyCan(t *testing.T) {
+	tier.Exhaustive(t)
+	f := startCluster(t, 3)
+	f.foreignStream("adopted")
+	f.createSynced("Stream", "adopted", "adoptionPolicy: Adopt")
+	f.createSynced("Stream", "chosen", "replicas: 1")
+	removed := f.createSynced("Stream", "removed", "replicas: 1")
+	tagged := f.createSynced("Stream", "tagged", "adoptionPolicy: AdoptOrCreate, placement: {tags: [demo-1]}")
+	f.publish("removed", 10)
+	f.publish("tagged", 10)
+
+	f.edit(removed, "replicas: null", synced)
+	f.await(tagged, "fewer replicas than the default, because the servers refuse more")
+	f.edit(tagged, "placement: null", synced)
+
+	for _, name := range []string{"removed", "tagged"} {
+		f.awaitCurrent(name)
+		f.expectMessages(name, 10)
+		f.awaitNote("The stream " + name + " goes from 1 to the default of 3 replicas")
+	}
+	f.awaitResyncs(2)
+	f.Expect(f.stream("adopted").Config.Replicas).To(gomega.Equal(1))
+	f.Expect(f.stream("chosen").Config.Replicas).To(gomega.Equal(1))
+}

@@ -178,7 +178,9 @@ type StreamConfig struct {
 	// consumerLimits sets defaults and upper bounds for consumers. Set {} to remove them.
 	// +optional
 	ConsumerLimits *ConsumerLimits `json:"consumerLimits,omitempty" nats:"consumer_limits"`
-	// allowMsgTTL allows a TTL per message. Defaults to false. It cannot be disabled again.
+	// allowMsgTTL allows a TTL per message. Defaults to false. It cannot be disabled again. Together with maxAge and file
+	// storage, it needs subjectDeleteMarkerTTL. Set that to 0s to accept that a crash deletes the messages with
+	// Nats-TTL: never that are older than maxAge.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self || !oldSelf",message="allowMsgTTL cannot be disabled"
 	AllowMsgTTL *bool `json:"allowMsgTTL,omitempty" nats:"allow_msg_ttl"`

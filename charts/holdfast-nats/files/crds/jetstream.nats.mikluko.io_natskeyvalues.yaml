@@ -314,9 +314,10 @@ spec:
                 type: boolean
               replicas:
                 description: |-
-                  replicas is the number of replicas. Without it, or with 0, an existing stream or bucket keeps its number and a new
-                  one gets 3. A new one gets 1 if the NATS cluster has fewer than three servers, or if its other settings or the
-                  account's tiers allow only one. status.server.replicaCount has the result.
+                  replicas is the number of replicas. Without it, or with 0, a new stream or bucket gets 3. It gets 1 while the NATS
+                  cluster has fewer than three servers, or its other settings or the account allow only one, and 3 as soon as they
+                  allow that. Removing a lower number has the same effect. An adopted stream keeps its number, and the default never
+                  lowers one. status.server.replicaCount has the result.
                 format: int32
                 maximum: 5
                 minimum: 0

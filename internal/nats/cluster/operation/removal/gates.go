@@ -154,7 +154,9 @@ func (v *view) checkEnoughServers() wait.Wait {
 		return wait.Wait{}
 	}
 	return gateEnough.Closedf("%d servers are too few for %s", size, msgfmt.Names(groups)).With(
-		wait.EditSpec("Lower the replica count, or restore spec.replicas"))
+		wait.Do(fmt.Sprintf("Set spec.replicas to %d or less in the resource of each, also where it is omitted, because a "+
+			"default is never lowered. Edit the others on the server", size)),
+		wait.EditSpec("Or restore spec.replicas of the NatsCluster"))
 }
 
 // checkStart returns what keeps the server's removal from beginning.

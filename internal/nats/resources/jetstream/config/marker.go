@@ -13,6 +13,8 @@ const (
 	restorePrefix = "backup.holdfast.dev/"
 	// RestoringKey is in the metadata of a stream while the backup agent restores it.
 	RestoringKey = restorePrefix + "restoring"
+	// awaitsReplicasKey stores Marker.AwaitsReplicas.
+	awaitsReplicasKey = markerPrefix + "awaits-replicas"
 )
 
 // A Marker is what the controller records in the metadata of a server object. It is stored with the data, so it
@@ -28,6 +30,8 @@ type Marker struct {
 	Fields []string
 	// Reclaimed is true if an earlier resource with the same identity owned the object.
 	Reclaimed bool
+	// AwaitsReplicas is true if the spec leaves the number of replicas to the controller, and it is below the default.
+	AwaitsReplicas bool
 }
 
 // Owner returns the marker. Its UID is empty if there is none.
@@ -39,6 +43,8 @@ func (c Config) Owner() Marker {
 		Cluster:   owner.ParseCluster(metadata.Text(v1beta1.MetadataCluster)),
 		Fields:    strings.Fields(metadata.Text(v1beta1.MetadataFields)),
 		Reclaimed: metadata.Text(v1beta1.MetadataReclaimed) != "",
+
+		AwaitsReplicas: metadata.Text(awaitsReplicasKey) != "",
 	}
 	if metadata.Text(v1beta1.MetadataOrigin) == string(v1beta1.OriginCreated) {
 		marker.Origin = v1beta1.OriginCreated
@@ -70,6 +76,9 @@ func (c Config) OwnedBy(marker Marker) Config {
 
 	if marker.Reclaimed {
 		keys[v1beta1.MetadataReclaimed] = "true"
+	}
+	if marker.AwaitsReplicas {
+		keys[awaitsReplicasKey] = "true"
 	}
 
 	maps.DeleteFunc(keys, func(_ string, value any) bool { return value == "" })

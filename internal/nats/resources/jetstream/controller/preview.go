@@ -59,22 +59,9 @@ func Preview(
 	ctx context.Context, c client.Client, pool *connect.Pool, id owner.ID, site owner.Site, commit Commit,
 	object client.Object,
 ) preview.Steps {
-	object = object.DeepCopyObject().(client.Object)
-	s := &session{
-		reconciler: &reconciler{
-			access:     access.Connector{Client: c, Live: c, Pool: pool, Transport: jswire.Over, Dial: true},
-			kind:       managed.Kind{Name: object.GetObjectKind().GroupVersionKind().Kind},
-			workQueues: keymutex.NewHashed(1),
-		},
-		Session: &kitresource.Session{Env: kitresource.Env{
-			Client: c, Clock: clock.RealClock{}, Events: events.Recorder{Events: &clientevents.FakeRecorder{}},
-		}},
-		Resource: managed.View(object),
-		key:      client.ObjectKeyFromObject(object),
-		commit:   commit,
-	}
-
-	s.identity = id.Of(s.Kind(), object)
+	s := newPreviewSession(c, pool, object)
+	s.commit = commit
+	s.identity = id.Of(s.Kind(), s.Object)
 	s.site = site
 	s.Recall()
 	steps, err := s.preview(ctx)
@@ -90,6 +77,24 @@ func Preview(
 		return failure
 	}
 	return append(failure, steps...)
+}
+
+// newPreviewSession returns a session for a copy of the object, which emits no events.
+func newPreviewSession(c client.Client, pool *connect.Pool, object client.Object) *session {
+	object = object.DeepCopyObject().(client.Object)
+	view := managed.View(object)
+	return &session{
+		reconciler: &reconciler{
+			access:     access.Connector{Client: c, Live: c, Pool: pool, Transport: jswire.Over, Dial: true},
+			kind:       managed.Kind{Name: view.Kind()},
+			workQueues: keymutex.NewHashed(1),
+		},
+		Session: &kitresource.Session{Env: kitresource.Env{
+			Client: c, Clock: clock.RealClock{}, Events: events.Recorder{Events: &clientevents.FakeRecorder{}},
+		}},
+		Resource: view,
+		key:      client.ObjectKeyFromObject(object),
+	}
 }
 
 // mayCreate reports whether the resource has never had an object, and would create one.
@@ -217,6 +222,7 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 	if err != nil {
 		return lost, err
 	}
+	described.Note(preview.Update, s.previewRaise(ctx, state.Current, next))
 	if err := s.rehearse(ctx, state.Current, next); err != nil {
 		return lost, err
 	}
@@ -273,6 +279,29 @@ func (s *session) describeStep(
 		}
 	}
 	return steps, nil
+}
+
+// previewRaise describes the replicas that a stream gets after the step, or returns "".
+func (s *session) previewRaise(ctx context.Context, current *jsapi.Info, next lifecycle.Step) string {
+	if current == nil || current.Config.Owner().AwaitsReplicas || !next.Desired.Owner().AwaitsReplicas {
+		return ""
+	}
+
+	around, room, err := s.readCapacity(ctx)
+	if around.IsTooSmall() {
+		return ""
+	}
+
+	var description string
+	if err == nil {
+		edited := *current
+		edited.Config = next.Desired
+		description, err = s.describeRaise(ctx, &edited, around, room)
+	}
+	if err != nil {
+		return fmt.Sprintf("%s may get more replicas: %v", s.Title(), err)
+	}
+	return description
 }
 
 // describeIneffective names the settings of a rehearsed step that have no effect, or returns "".

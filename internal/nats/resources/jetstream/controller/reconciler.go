@@ -64,6 +64,8 @@ type reconciler struct {
 	accounts *accounts
 	lag      lagMetrics
 	quotas   *quota.Metrics
+	// capacities maps a capacityKey to its *capacity.
+	capacities *sync.Map
 	// advised enqueues the resources that advisories concern.
 	advisories *advisories
 	advised    *trigger
@@ -90,6 +92,10 @@ type memo struct {
 	disconnected time.Time
 	// leaderless is when the object was first seen without a leader, or zero if it has one.
 	leaderless time.Time
+	// notRaised says why a stream lacks the default replicas although it has the servers. After the servers have
+	// refused them, the next request is due at nextRaise.
+	notRaised string
+	nextRaise time.Time
 	// tiers is the last known usage of the account.
 	tiers []quota.Tier
 	// drift describes the last drift that was corrected. It is reported until driftEnd, because the correction itself

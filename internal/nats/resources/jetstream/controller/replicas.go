@@ -38,13 +38,13 @@ func (s *session) sendCreation(ctx context.Context, desired config.Config) (*jsa
 	}
 
 	choice := lifecycle.ChooseReplicas(desired, around)
-	info, err := s.api.Create(ctx, name, desired.WithInt("num_replicas", choice.Count))
+	info, err := s.api.Create(ctx, name, lifecycle.WithReplicas(desired, choice.Count))
 	if fewer, applies := choice.After(err); applies {
 		choice = fewer
-		info, err = s.api.Create(ctx, name, desired.WithInt("num_replicas", choice.Count))
+		info, err = s.api.Create(ctx, name, lifecycle.WithReplicas(desired, choice.Count))
 	}
 	if err != nil {
-		request := s.describeRequest(ctx, nil, desired.WithInt("num_replicas", choice.Count))
+		request := s.describeRequest(ctx, nil, lifecycle.WithReplicas(desired, choice.Count))
 		request.HasDefaultReplicas = choice.Count > 1
 		return nil, request.Explain(ctx, err)
 	}
@@ -74,7 +74,7 @@ func (s *session) readSurroundings(ctx context.Context, desired config.Config) (
 	if cluster != nil {
 		around = surroundingsOf(cluster, connection.Spec.JetStreamDomain, isCertain)
 	}
-	if s.api.Transport == nil {
+	if s.api.Transport == nil || around.IsTooSmall() {
 		return around, nil
 	}
 
@@ -139,7 +139,23 @@ func surroundingsOf(cluster *clusterv1beta1.NatsCluster, domain string, isCertai
 	isApplied := progressing != nil && progressing.ObservedGeneration == cluster.Generation &&
 		progressing.Status == metav1.ConditionFalse
 	isComplete := ptr.Deref(cluster.Status.ReadyReplicas, 0) >= spec.Replicas
-	return lifecycle.Surroundings{Members: int(spec.Replicas), IsChanging: !isApplied || !isComplete}
+	return lifecycle.Surroundings{
+		Members:    int(spec.Replicas),
+		IsChanging: !isApplied || !isComplete,
+		FreeBytes:  freeBytes(cluster.Status.Servers),
+	}
+}
+
+// freeBytes returns how much more each server can store in files, and still leave room for its publishers.
+func freeBytes(servers []clusterv1beta1.ServerStatus) map[string]int64 {
+	const usablePercent = 80
+	free := map[string]int64{}
+	for _, server := range servers {
+		if usage := server.Storage; usage.LimitBytes > 0 {
+			free[server.Name] = max(usage.LimitBytes/100*int64(usablePercent-usage.UsedPercent), 0)
+		}
+	}
+	return free
 }
 
 // describeCreation names a new object for a preview, with the number of its replicas.

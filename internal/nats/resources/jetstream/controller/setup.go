@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -85,6 +86,7 @@ type Controller struct {
 	quotas   quota.Metrics
 
 	advisories advisories
+	capacities sync.Map
 }
 
 // Setup adds the reconcilers to mgr. options.MaxConcurrentReconciles applies per kind and NatsConnection.
@@ -138,6 +140,7 @@ func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Optio
 		lag:        c.lag,
 		quotas:     &c.quotas,
 		advisories: &c.advisories,
+		capacities: &c.capacities,
 		advised:    &trigger{},
 		kind:       k,
 	}

@@ -133,6 +133,10 @@ func (s *session) reportSynced() {
 		message = "The spec is applied, but the server overrides: " + s.memo.overridden + "."
 	}
 
+	if s.memo.notRaised != "" {
+		message += " The " + s.Noun + " has fewer replicas than the default, because " + s.memo.notRaised + "."
+	}
+
 	leaderless := s.reportNoLeader()
 	switch {
 	case leaderless: // already reported

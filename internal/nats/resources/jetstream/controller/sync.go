@@ -54,6 +54,7 @@ func (s *session) sync(ctx context.Context) error {
 		s.applied = discard.Record(s.Object.GetGeneration(), declared, info.Config)
 	}
 
+	s.raiseReplicas(ctx)
 	s.inspectPosition(ctx)
 	return s.syncAnnotations(ctx)
 }
@@ -238,7 +239,10 @@ func (s *session) nextStep(ctx context.Context, state lifecycle.State) (lifecycl
 		return next, err
 	}
 	server := config.Server{Level: s.api.Level, Version: s.conn.ConnectedServerVersion()}
-	return next, server.Check(ctx, s.Spec, current, next.Desired)
+	if err := server.Check(ctx, s.Spec, current, next.Desired); err != nil {
+		return next, err
+	}
+	return next, state.CheckLasting(next)
 }
 
 // converge reads the server object, takes the next step of its lifecycle and returns the resulting state.
@@ -368,6 +372,10 @@ func (s *session) recordChange(info *jsapi.Info, declared config.Config) {
 // fillSpec sets the spec's omitted fields to the server's values. A field whose value the schema rejects stays
 // unmanaged, which preserves its value on the server.
 func (s *session) fillSpec(ctx context.Context, current config.Config) error {
+	if current.Owner().AwaitsReplicas { // a number in the spec would never rise
+		current = current.With(config.Config{"num_replicas": nil})
+	}
+
 	err := s.editSpec(ctx, func(spec config.Spec) { spec.Fill(current) })
 	if skipped := s.Spec.Omittable(invalidPaths(err)); len(skipped) > 0 {
 		current = maps.Clone(current)

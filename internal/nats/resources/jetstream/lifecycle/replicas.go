@@ -22,7 +22,12 @@ type Surroundings struct {
 	Account jsapi.Account
 	// Origin is the stream that a mirror copies, or nil if that does not exist or is in another account or domain.
 	Origin *jsapi.Info
+	// FreeBytes is Room.FreeBytes.
+	FreeBytes map[string]int64
 }
+
+// IsTooSmall reports whether the NATS cluster is known to have too few servers for DefaultReplicas.
+func (s Surroundings) IsTooSmall() bool { return s.Members > 0 && s.Members < DefaultReplicas }
 
 // A ReplicaChoice is the number of replicas of a new stream.
 type ReplicaChoice struct {
@@ -44,7 +49,7 @@ func single(cause string) ReplicaChoice { return ReplicaChoice{Count: 1, Cause: 
 // ChooseReplicas returns the number of replicas to request for a new stream.
 func ChooseReplicas(stream config.Config, around Surroundings) ReplicaChoice {
 	switch {
-	case around.Members > 0 && around.Members < DefaultReplicas:
+	case around.IsTooSmall():
 		return single(fewMembers)
 	case stream.Text("persist_mode") == "async":
 		return single("persistMode Async allows only one")
@@ -54,7 +59,7 @@ func ChooseReplicas(stream config.Config, around Surroundings) ReplicaChoice {
 		return single("the account's tiers allow only one")
 	case mayStartWithGap(stream, around.Origin):
 		return single("NATS can break a replicated mirror that starts by skipping messages. " +
-			"Set spec.replicas once it has a message")
+			"It gets more once it has a message")
 	}
 
 	placement, _ := stream["placement"].(map[string]any)

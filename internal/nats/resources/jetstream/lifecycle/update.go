@@ -108,6 +108,11 @@ func (s State) marker(next Step) (marker config.Marker, adopts bool) {
 func (s State) desired(current, declared config.Config) (desired config.Config, kept string, err error) {
 	marker := current.Owner()
 	removed := s.Spec.Removed(marker, declared)
+	marker.AwaitsReplicas = s.awaitsReplicas(marker, declared)
+	if marker.AwaitsReplicas {
+		removed = slices.DeleteFunc(removed, func(f string) bool { return f == "num_replicas" })
+	}
+
 	reset := slices.DeleteFunc(slices.Clone(removed), func(f string) bool { return !s.Spec.CanReset(current, f) })
 	merge := func() config.Config { return config.Merge(s.Spec.Reset(current, reset), declared) }
 	if len(reset) > 0 {
