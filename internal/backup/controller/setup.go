@@ -42,20 +42,6 @@ const Owner = sources.Manager
 // retryPeriod is the longest interval while an object waits for a source or a Secret, which are not watched.
 const retryPeriod = 10 * time.Second
 
-// ManagerOptions returns the options that the controller needs from its manager.
-func ManagerOptions() manager.Options {
-	return manager.Options{
-		FieldOwner:  Owner,
-		AccessProbe: v1alpha1.GroupVersion.WithResource("holdfastbackupschedules").GroupResource(),
-		Cached: manager.Cached(v1alpha1.LabelOperation,
-			[]client.Object{
-				&v1alpha1.HoldfastBackupSchedule{}, &v1alpha1.HoldfastBackup{}, &v1alpha1.HoldfastRestore{},
-				&v1alpha1.HoldfastCopy{},
-			},
-			[]client.Object{&batchv1.Job{}, &corev1.Pod{}}),
-	}
-}
-
 // A Controller reconciles the four kinds.
 type Controller struct {
 	// Agent.Logs defaults to the API server.

@@ -1,10 +1,8 @@
 package operator
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -24,14 +22,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/orphan"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
-// Cached returns the manager's cache configuration for all controllers.
-func Cached() map[client.Object]cache.ByObject {
+// cached returns the manager's cache configuration for all controllers.
+func cached() map[client.Object]cache.ByObject {
 	cached := garagecontroller.Cached()
 	for _, object := range []client.Object{
 		&v1beta1.GarageBucket{}, &v1beta1.GarageKey{}, &v1beta1.GarageAdminToken{}, &v1beta1.GarageReferenceGrant{},
@@ -41,34 +38,32 @@ func Cached() map[client.Object]cache.ByObject {
 	return cached
 }
 
-// SetupResources registers the controllers of buckets, keys, admin tokens and grants. They use the same clients and
-// recorders as clusters. driftPeriod is the interval between requests to Garage for an unchanged bucket or key.
-func SetupResources(
-	ctx context.Context, mgr ctrlmanager.Manager, options controller.Options, clusters *garagecontroller.Reconciler,
-	driftPeriod time.Duration, watchNamespaces ...string,
-) error {
+// setupResources registers the controllers of buckets, keys, admin tokens and grants. They use the same clients and
+// recorders as clusters.
+func (p *Program) setupResources(ctx context.Context, mgr ctrlmanager.Manager) error {
+	clusters := p.Clusters
 	cluster, err := owner.ReadCluster(ctx, clusters.Live)
 	if err != nil {
 		return err
 	}
 
 	env := managed.Env{
-		IsNamespaced: len(watchNamespaces) > 0,
+		IsNamespaced: p.IsNamespaced,
 		Env: resource.Env{
 			Client:        clusters.Client,
 			Live:          clusters.Live,
 			Events:        clusters.Events,
 			Metrics:       clusters.Metrics,
 			Clock:         clusters.Clock,
-			ResyncPeriod:  min(cmp.Or(clusters.ResyncPeriod, time.Minute), driftPeriod),
+			ResyncPeriod:  min(p.ResyncPeriod, p.DriftPeriod),
 			FailureReason: v1beta1.ReasonReconcileFailed,
 			OwnerID:       clusters.OwnerID,
 			ClusterID:     cluster,
 		},
 		Services: managed.Services{
 			Pool:      connect.NewPool(clusters.Client, clusters.Live, clusters.Transport),
-			Buckets:   managed.NewObservations[adminapi.Bucket](driftPeriod),
-			Keys:      managed.NewObservations[adminapi.Key](driftPeriod),
+			Buckets:   managed.NewObservations[adminapi.Bucket](p.DriftPeriod),
+			Keys:      managed.NewObservations[adminapi.Key](p.DriftPeriod),
 			Inventory: managed.NewInventory(),
 			Unrevoked: pendingrevocation.Recorder{Client: clusters.Client, Events: clusters.Events},
 			Applier: &apply.Applier{
@@ -81,13 +76,14 @@ func SetupResources(
 		},
 	}
 
-	clusters.RevokeAgain = key.Auditor{Env: env}.RevokeAgainOnNode
+	if clusters.RevokeAgain == nil {
+		clusters.RevokeAgain = key.Auditor{Env: env}.RevokeAgainOnNode
+	}
 	errs := []error{managed.AddIndexes(ctx, mgr.GetFieldIndexer())}
 	for _, setup := range []func(ctrlmanager.Manager, controller.Options, managed.Env) error{
 		bucket.Setup, key.Setup, admintoken.Setup, grant.Setup, handle.Setup, orphan.Setup,
 	} {
-		options.RateLimiter = manager.RateLimiter() // a bucket and a key often have the same name
-		errs = append(errs, setup(mgr, options, env))
+		errs = append(errs, setup(mgr, p.Controller(), env))
 	}
 	return errors.Join(errs...)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -21,6 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/log"
+	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
@@ -51,6 +53,8 @@ type Options struct {
 	// AccessProbe is a resource that the controller's role may list. It detects inaccessible WatchNamespaces, and
 	// defaults to ConfigMaps.
 	AccessProbe schema.GroupResource
+	// Registry receives the metrics. Bind sets it to the registry that the metrics server reads.
+	Registry prometheus.Registerer
 
 	// MetricsAddress is the HTTPS address for metrics, or "0" to disable them. Clients need RBAC permission to get
 	// /metrics.
@@ -86,6 +90,7 @@ type Options struct {
 // Bind registers the common flags and sets the fields to their defaults. leaseName is the default Lease name.
 // MaxConcurrentReconciles and ResyncPeriod keep a value that is already set.
 func (o *Options) Bind(flags *flag.FlagSet, leaseName string) {
+	o.Registry = metrics.Registry
 	flags.StringVar(&o.MetricsAddress, "metrics-bind-address", ":8080",
 		"HTTPS address for metrics, or 0 to disable them; clients need RBAC permission to get /metrics")
 	flags.StringVar(&o.MetricsCertDir, "metrics-cert-dir", "",
@@ -144,6 +149,9 @@ func (o *Options) Validate() error {
 	}
 	return nil
 }
+
+// ManagerOptions implements a part of Program, for the types that embed Options.
+func (o *Options) ManagerOptions() *Options { return o }
 
 // Controller returns the worker count and backoff for one controller.
 func (o *Options) Controller() controller.Options {

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
+	goruntime "runtime"
 	"syscall"
 
+	"k8s.io/apimachinery/pkg/runtime"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client/config"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
@@ -20,7 +22,7 @@ import (
 // on error. For the arguments "check URL" it calls Check instead.
 func Main(program string, run func(ctx context.Context, args []string) error) {
 	// No program serves heap profiles. The runtime would still sample them, because controller-runtime links pprof.
-	runtime.MemProfileRate = 0
+	goruntime.MemProfileRate = 0
 
 	ctx := signals.SetupSignalHandler()
 	args := os.Args[1:]
@@ -53,9 +55,27 @@ func startAgain() error {
 	return fmt.Errorf("starting again as a standby: %w", err)
 }
 
-// Run creates a manager, calls setup and runs the manager until ctx is done. It finds the API server through the
-// kubeconfig or the in-cluster configuration, and waits until it is available.
-func Run(ctx context.Context, o Options, setup func(manager.Manager) error) error {
+// A Program is an operator whose command line has been parsed. Its main function and the tests run the same Program, so
+// that a test has no type, cache or controller that users lack.
+type Program interface {
+	// ManagerOptions returns the scheme, the cache and the common flags.
+	ManagerOptions() *Options
+	// Setup adds the controllers.
+	Setup(ctx context.Context, mgr manager.Manager) error
+}
+
+// NewScheme returns a scheme with the kinds that the given functions add.
+func NewScheme(kinds ...func(*runtime.Scheme) error) *runtime.Scheme {
+	scheme := runtime.NewScheme()
+	builder := runtime.NewSchemeBuilder(kinds...)
+	utilruntime.Must(builder.AddToScheme(scheme)) // the kinds are constants
+	return scheme
+}
+
+// Run runs a program until ctx is done. It finds the API server through the kubeconfig or the in-cluster configuration,
+// and waits until it is available.
+func Run(ctx context.Context, program Program) error {
+	o := *program.ManagerOptions()
 	if err := o.Validate(); err != nil {
 		return err
 	}
@@ -73,7 +93,7 @@ func Run(ctx context.Context, o Options, setup func(manager.Manager) error) erro
 	if err != nil {
 		return err
 	}
-	if err := setup(mgr); err != nil {
+	if err := program.Setup(ctx, mgr); err != nil {
 		return setupFailure(ctx, err)
 	}
 	return mgr.Start(ctx)

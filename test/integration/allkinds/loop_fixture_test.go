@@ -16,23 +16,18 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 	"github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/client-go/rest"
-	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
-	backupcontroller "github.com/holdfast-dev/holdfast/internal/backup/controller"
-	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
-	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
-	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/backupenv"
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -61,23 +56,15 @@ func startLoops(t *testing.T) *loopFixture {
 	f.startGarage()
 	f.startNATS()
 	f.CreateSecret("vault", map[string]string{"access-key-id": "a", "secret-access-key": "b"})
-	clusterID, err := owner.ReadCluster(t.Context(), f.Client)
-	f.Must(err)
-	backups := &backupcontroller.Controller{
-		ClusterID: clusterID, ResyncPeriod: loopResync, Registry: prometheus.NewRegistry(), Clock: clock.RealClock{},
-	}
-	backups.Agent.Image = "agent"
-	options := backupcontroller.ManagerOptions()
-	options.WatchNamespaces = []string{f.Namespace}
-	env.Run(t, f.user("holdfast-backup", "controller"), options, backups.Setup)
+	f.run("holdfast-backup", "", backupenv.NewProgram(t, loopResync))
 	return f
 }
 
-// user returns a user with the given rules of a chart, whose requests are recorded.
-func (f *loopFixture) user(chart string, rules ...string) *rest.Config {
-	user := f.ChartUser(chart, rules...)
+// run runs a program under its chart's role, and records its requests.
+func (f *loopFixture) run(chart, controller string, program manager.Program) {
+	user := f.ChartUser(chart, controller)
 	user.Wrap(f.requests.Through)
-	return user
+	env.Run(f.TB, user, program, env.Hooks{}, f.Namespace)
 }
 
 func (f *loopFixture) startGarage() {
@@ -97,9 +84,9 @@ func (f *loopFixture) startGarage() {
 	f.Must(f.create("GarageCluster", "with-token", fmt.Sprintf(handle, server.Admin, "generated-token")))
 
 	// The drift period is also the longest interval between reconciles.
-	garageenv.Run(f.TB, f.user("holdfast-garage", ""), garageenv.Operator{
-		Clusters: &garagecontroller.Reconciler{Transport: f}, DriftPeriod: loopResync,
-	}, f.Namespace)
+	garage := garageenv.NewProgram(f.TB, "--drift-period="+loopResync.String())
+	garage.Clusters.Transport = f
+	f.run("holdfast-garage", "", garage)
 }
 
 func (f *loopFixture) startNATS() {
@@ -132,13 +119,13 @@ func (f *loopFixture) startNATS() {
 		}
 	}
 
-	natsenv.RunAuth(f.TB, f.user("holdfast-nats", "auth"), authcontroller.Options{
-		SystemConnection: f.Key("auth"), ResyncPeriod: loopResync, RetryPeriod: loopResync, PollPeriod: loopResync,
-	}, f.Namespace)
+	period := "--resync-period=" + loopResync.String()
+	f.run("holdfast-nats", "auth", natsenv.NewAuth(&f.Fixture, period, natsenv.SystemConnection(&f.Fixture, "auth")))
 	f.startServers()
-	natsenv.RunJetStream(f.TB, f.user("holdfast-nats", "jetstream", "move-leases"), &jetstreamcontroller.Controller{
-		LeaseNamespace: f.Namespace, ResyncPeriod: loopResync, Transport: f.jetStreamTransport,
-	}, f.Namespace)
+
+	streams := natsenv.NewJetStream(&f.Fixture, period)
+	streams.JetStream.Transport = f.jetStreamTransport
+	f.run("holdfast-nats", "jetstream", streams)
 }
 
 // startServers starts the NATS servers once the auth controller has signed what they must trust.

@@ -11,28 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
-	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
-	backupcontroller "github.com/holdfast-dev/holdfast/internal/backup/controller"
-	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
-	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
-	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
-	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/backupenv"
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/sim/fastclock"
@@ -114,25 +100,16 @@ func (f *fixture) forwardNATS() {
 	}()
 }
 
-// user returns a user with the given rules of a chart, who is the same after a restart.
-func (f *fixture) user(chart string, rules ...string) *rest.Config {
-	name := chart + "/" + rules[0]
+// run runs a program as a user who is the same after a restart.
+func (f *fixture) run(chart, controller string, program manager.Program) {
+	name := chart + "/" + controller
 	if f.users[name] == nil {
-		role := env.ChartRole(f.root, chart, rules...)
-		// The charts grant this rule in the operator's namespace, for the records of unrevoked credentials.
-		role.Rules = append(role.Rules, rbacv1.PolicyRule{
-			APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create", "list", "delete"},
-		})
-		f.users[name] = f.Env.UserWithRole(f.root, role)
+		f.users[name] = f.Env.ControllerUser(
+			f.root,
+			env.Release{Chart: chart, Controller: controller, Namespace: f.Namespace},
+		)
 	}
-	return f.users[name]
-}
-
-func (f *fixture) run(
-	user *rest.Config, options manager.Options, setup func(ctrlmanager.Manager, controller.Options) error,
-) {
-	options.WatchNamespaces = []string{f.Namespace}
-	f.stops = append(f.stops, env.Run(f.root, user, options, setup))
+	f.stops = append(f.stops, env.Run(f.root, f.users[name], program, env.Hooks{}, f.Namespace))
 }
 
 func (f *fixture) stopControllers() {
@@ -143,35 +120,20 @@ func (f *fixture) stopControllers() {
 }
 
 func (f *fixture) startControllers() {
-	f.stops = append(f.stops, garageenv.Run(f.root, f.user("holdfast-garage", ""), garageenv.Operator{
-		Clusters:    &garagecontroller.Reconciler{Clock: fastclock.Clock{}, DefaultImage: "garage:v2.5.0", ScanImage: "a"},
-		DriftPeriod: time.Hour,
-	}, f.Namespace))
-	pool := &sysapi.Pool{Clock: clock.RealClock{}, Dial: sysapi.Dial}
-	f.root.Cleanup(pool.Close)
+	garage := garageenv.NewProgram(f.root, "--default-garage-image=garage:v2.5.0")
+	garage.Clusters.Clock = fastclock.Clock{}
+	f.run("holdfast-garage", "", garage)
 
-	options := manager.Options{FieldOwner: natscontroller.Owner, Cached: natscontroller.Cached()}
-	f.run(f.user("holdfast-nats", "cluster"), options, func(mgr ctrlmanager.Manager, o controller.Options) error {
-		return (&natscontroller.Reconciler{
-			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{}, Namespace: f.Namespace,
-			Monitor: monitorapi.Client{}, System: observe.Pooled(pool), ResyncPeriod: resync,
-			Events:  events.Recorder{Events: mgr.GetEventRecorder(natscontroller.Owner)},
-			Metrics: metrics.New(prometheus.NewRegistry(), "nats_operator"),
-		}).Setup(mgr, o)
-	})
-
-	f.stops = append(f.stops, pool.Close,
-		natsenv.RunAuth(f.root, f.user("holdfast-nats", "auth"), authcontroller.Options{
-			SystemConnection: f.Key("auth"), ResyncPeriod: resync, RetryPeriod: time.Second, PollPeriod: time.Second,
-		}, f.Namespace),
-		natsenv.RunJetStream(f.root, f.user("holdfast-nats", "jetstream", "move-leases"),
-			&jetstreamcontroller.Controller{LeaseNamespace: f.Namespace, ResyncPeriod: resync}, f.Namespace))
-
-	backups := &backupcontroller.Controller{
-		ResyncPeriod: resync, Registry: prometheus.NewRegistry(), Clock: clock.RealClock{},
-	}
-	backups.Agent.Image = "agent"
-	f.run(f.user("holdfast-backup", "controller"), backupcontroller.ManagerOptions(), backups.Setup)
+	// The controllers outlive the subtest that restarts them.
+	home := f.In(f.Namespace)
+	home.Test = env.NewTest(f.root, wait)
+	period := "--resync-period=" + resync.String()
+	clusters := natsenv.NewCluster(home, period)
+	f.run("holdfast-nats", "cluster", clusters)
+	f.stops = append(f.stops, clusters.Close)
+	f.run("holdfast-nats", "auth", natsenv.NewAuth(home, period, natsenv.SystemConnection(home, "auth")))
+	f.run("holdfast-nats", "jetstream", natsenv.NewJetStream(home, period))
+	f.run("holdfast-backup", "", backupenv.NewProgram(f.root, resync))
 }
 
 // manifest returns an object as kubectl applies it.

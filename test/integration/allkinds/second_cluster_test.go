@@ -15,11 +15,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
-	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
-	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
-	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
@@ -105,9 +102,7 @@ func expectGarageUntouched(prod, staging site) {
 	server := garageenv.StartServer(prod.Test, nil)
 	kinds := []string{"GarageKey", "GarageBucket"}
 	for _, s := range []site{prod, staging} {
-		garageenv.Run(s.TB, s.ChartUser("holdfast-garage", ""), garageenv.Operator{
-			Clusters: &garagecontroller.Reconciler{DefaultImage: "garage:v2.5.0", ScanImage: "a"}, DriftPeriod: siteResync,
-		}, s.Namespace)
+		garageenv.Run(s.Fixture, garageenv.NewProgram(s.TB, "--drift-period="+siteResync.String()), s.Namespace)
 		s.CreateSecret("token", map[string]string{"admin-token": realgarage.Token})
 		s.Create("GarageCluster", "shared",
 			fmt.Sprintf("connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}", server.Admin))
@@ -157,8 +152,7 @@ func expectJetStreamUntouched(prod, staging site) {
 	server := natsenv.NewServers(prod.Test, 1, func(string) map[string]any { return nil })[0]
 	natsenv.Start(prod.Test, server)
 	for _, s := range []site{prod, staging} {
-		natsenv.RunJetStream(s.TB, s.ChartUser("holdfast-nats", "jetstream"),
-			&jetstreamcontroller.Controller{LeaseNamespace: s.Namespace, ResyncPeriod: siteResync}, s.Namespace)
+		natsenv.Run(s.Fixture, natsenv.NewJetStream(s.Fixture, "--resync-period="+siteResync.String()), s.Namespace)
 		s.Create("NatsConnection", "shared", fmt.Sprintf("servers: [%q]", server.Client))
 	}
 	kinds := []string{"NatsConsumer", "NatsStream", "NatsKeyValue", "NatsObjectStore"}
@@ -209,9 +203,12 @@ func expectAccountsUntouched(prod, staging site) {
 		s.Create("NatsUser", "auth", "accountRef: {kind: NatsSystemAccount, name: sys}, preset: auth-controller")
 		s.Create("NatsConnection", "shared",
 			fmt.Sprintf("servers: [%q], credentials: {secretKeyRef: {name: auth-creds}}", server.Client))
-		natsenv.RunAuth(s.TB, s.ChartUser("holdfast-nats", "auth"), authcontroller.Options{
-			SystemConnection: s.Key("shared"), ResyncPeriod: siteResync, RetryPeriod: time.Second,
-		}, s.Namespace)
+		auth := natsenv.NewAuth(
+			s.Fixture,
+			natsenv.SystemConnection(s.Fixture, "shared"),
+			"--resync-period="+siteResync.String(),
+		)
+		natsenv.Run(s.Fixture, auth, s.Namespace)
 	}
 
 	apply(prod)

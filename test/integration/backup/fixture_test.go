@@ -20,13 +20,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	backupcontroller "github.com/holdfast-dev/holdfast/internal/backup/controller"
-	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
-	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/kit/owner"
-	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
-	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/backupenv"
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/support/must"
@@ -69,13 +65,18 @@ func start(t *testing.T) *fixture {
 	f.startGarage()
 	f.startNATS()
 	f.kubelet = startKubelet(t, f.Client)
-	user := f.ChartUser("holdfast-backup", "controller")
+	user := f.ChartUser("holdfast-backup", "")
 	user.Wrap(f.requests.Through)
-	env.Run(t, user, backupcontroller.ManagerOptions(), (&backupcontroller.Controller{
-		Agent: jobs.Agent{Image: "agent", Logs: f.kubelet.logs}, ResyncPeriod: resync, Registry: f.registry, Clock: f.clock,
-		ClusterID: must.Return(owner.ReadCluster(t.Context(), f.Client))(f),
-	}).Setup)
+	env.Run(t, user, f.newProgram(), env.Hooks{Registry: f.registry})
 	return f
+}
+
+// newProgram returns the controller, with the fixture's clock and the logs of its kubelet.
+func (f *fixture) newProgram() *backupcontroller.Program {
+	program := backupenv.NewProgram(f.TB, resync)
+	program.Backups.Agent.Logs = f.kubelet.logs
+	program.Backups.Clock = f.clock
+	return program
 }
 
 // in returns a fixture that reports to a subtest.
@@ -94,9 +95,9 @@ func (f *fixture) startGarage() {
 	f.CreateSecret("token", map[string]string{"admin-token": realgarage.Token})
 	f.create(f.home, "GarageCluster", "demo", "connectTo: {adminApiEndpoint: %q, s3Endpoint: %q, "+
 		"adminTokenSecretRef: {name: token}}", f.garage.Admin, f.garage.S3)
-	garageenv.Run(f.TB, f.ChartUser("holdfast-garage", ""), garageenv.Operator{
-		Clusters: &garagecontroller.Reconciler{}, DriftPeriod: resync,
-	})
+	garage := garageenv.NewProgram(f.TB)
+	garage.DriftPeriod = resync
+	garageenv.Run(&f.Fixture, garage)
 }
 
 // startNATS creates the NatsConnections app, whose user is unrestricted, and limited, whose user is not.
@@ -119,14 +120,15 @@ func (f *fixture) startNATS() {
 			f.nats.Client, name)
 	}
 
-	natsenv.RunAuth(f.TB, f.ChartUser("holdfast-nats", "auth"), authcontroller.Options{
-		SystemConnection: f.Key("auth"), ResyncPeriod: resync, RetryPeriod: resync, PollPeriod: resync,
-	})
+	auth := natsenv.NewAuth(&f.Fixture, natsenv.SystemConnection(&f.Fixture, "auth"))
+	auth.ResyncPeriod = resync
+	natsenv.Run(&f.Fixture, auth)
 	f.await(f.home, "NatsOperatorTrust", "demo", "True")
 
 	natsenv.StartTrusting(&f.Fixture, "demo", f.nats)
-	natsenv.RunJetStream(f.TB, f.ChartUser("holdfast-nats", "jetstream", "move-leases"),
-		&jetstreamcontroller.Controller{LeaseNamespace: f.home, ResyncPeriod: resync})
+	streams := natsenv.NewJetStream(&f.Fixture)
+	streams.ResyncPeriod = resync
+	natsenv.Run(&f.Fixture, streams)
 }
 
 // create takes the spec as YAML in flow style.

@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
-	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
@@ -41,7 +40,6 @@ func (f *fixture) expectHangingHandles() {
 	defer server.Close()
 
 	tenant, cluster := f.tenant()
-	env.Policy(f.TB, f.Client, tenant, "backup.holdfast.dev_status.yaml")
 	destination := f.destination(tenant)
 	f.In(tenant).CreateSecret("token", map[string]string{"admin-token": realgarage.Token})
 

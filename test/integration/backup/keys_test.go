@@ -19,17 +19,13 @@ import (
 	"time"
 
 	"github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/client-go/rest"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
-	backupcontroller "github.com/holdfast-dev/holdfast/internal/backup/controller"
-	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/must"
@@ -52,15 +48,12 @@ func startWithBuckets(t *testing.T, buckets ...string) *fixture {
 	return f
 }
 
-func (f *fixture) controllerUser() *rest.Config { return f.ChartUser("holdfast-backup", "controller") }
+func (f *fixture) controllerUser() *rest.Config { return f.ChartUser("holdfast-backup", "") }
 
 func (f *fixture) runController(user *rest.Config, garage http.RoundTripper) (stop func()) {
-	options := backupcontroller.ManagerOptions()
-	options.WatchNamespaces = []string{f.home}
-	return env.Run(f.TB, user, options, (&backupcontroller.Controller{
-		Agent: jobs.Agent{Image: "agent", Logs: f.kubelet.logs}, ResyncPeriod: resync, Registry: prometheus.NewRegistry(),
-		Clock: f.clock, ClusterID: must.Return(owner.ReadCluster(f.Context(), f.Client))(f), Transport: garage,
-	}).Setup)
+	program := f.newProgram()
+	program.Backups.Transport = garage
+	return env.Run(f.TB, user, program, env.Hooks{}, f.home)
 }
 
 // holdBackup starts a nightly backup, and returns the task of its Job, which does not run before finishBackup.

@@ -10,15 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
-	backupcontroller "github.com/holdfast-dev/holdfast/internal/backup/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/backupenv"
 )
 
 // A zone has the records of a cluster's DNS. Other names do not exist.
@@ -87,17 +85,13 @@ func TestDestinationInThisClusterIsRecognized(t *testing.T) {
 	headless := corev1.ServiceSpec{ClusterIP: corev1.ClusterIPNone, Selector: service.Spec.Selector}
 	f.Add(newIngress("own.example.com"), &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "own"}, Spec: headless})
 
-	namespaced, clusterWide := env.ShippedRules(t, "holdfast-backup")
-	user := f.Env.UserWithRole(t, &rbacv1.ClusterRole{Rules: clusterWide},
-		&rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace}, Rules: namespaced},
-		&rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: service.Namespace}, Rules: namespaced})
-	options := backupcontroller.ManagerOptions()
-	options.WatchNamespaces = []string{f.Namespace}
-	controller := &backupcontroller.Controller{
-		ResyncPeriod: time.Hour, Registry: prometheus.NewRegistry(), Clock: &skewedClock{},
-		Namespaces: []string{"deleted", f.Namespace, service.Namespace}, DNS: clusterDNS,
-	}
-	env.Run(t, user, options, controller.Setup)
+	user := f.Env.ControllerUser(t, env.Release{
+		Chart: "holdfast-backup", Watched: []string{f.Namespace, service.Namespace},
+	})
+	program := backupenv.NewProgram(t, time.Hour)
+	program.Backups.Namespaces = []string{"deleted", f.Namespace, service.Namespace}
+	program.Backups.DNS = clusterDNS
+	env.Run(t, user, program, env.Hooks{}, f.Namespace)
 
 	const inside, outside = v1alpha1.ReasonInSameCluster, v1alpha1.ReasonExternal
 	cases := []struct{ host, reason string }{

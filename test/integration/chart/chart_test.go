@@ -4,6 +4,8 @@ package chart
 
 import (
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -18,8 +20,10 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
 // TestValuesAreChecked checks that Helm rejects invalid values and names the offending key.
@@ -240,9 +244,23 @@ func selects(t *testing.T, selector *metav1.LabelSelector, set map[string]string
 
 func TestRBACIsLeastPrivilege(t *testing.T) { forEachChart(t, expectLeastPrivilege) }
 
+// readRules returns the controller's rules in the file with the given suffix.
+func (c chart) readRules(t *testing.T, suffix string) (rules []rbacv1.PolicyRule) {
+	t.Helper()
+	files := must.Return(
+		filepath.Glob(filepath.Join("../../../charts", c.name, "files/rules", c.rules+"*-everywhere.yaml")),
+	)(
+		t,
+	)
+	path := strings.TrimSuffix(files[0], "-everywhere.yaml") + suffix + ".yaml"
+	must.Succeed(t, yaml.UnmarshalStrict(must.Return(os.ReadFile(path))(t), &rules))
+	return rules
+}
+
 func expectLeastPrivilege(t *testing.T, c chart) {
 	t.Helper()
-	shipped, everywhere := env.ControllerRules(t, c.name, c.rules)
+	shipped := c.readRules(t, "")
+	everywhere := c.readRules(t, "-everywhere")
 	for name, values := range c.variants("one", "other") {
 		t.Run(name, func(t *testing.T) {
 			found := c.rendered(t, "default", values)

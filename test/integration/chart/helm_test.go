@@ -26,7 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
-func TestMain(m *testing.M) { env.Main(m) }
+func TestMain(m *testing.M) { env.MainWithoutPolicies(m) }
 
 const release = "holdfast"
 

@@ -6,10 +6,8 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -17,15 +15,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	ctrl "sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
-	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
 func jetStreamChart() chart {
@@ -100,17 +95,11 @@ func TestControllerReleasesResourcesOfADeletedNamespace(t *testing.T) {
 		return as.Patch(t.Context(), foreign, client.RawPatch(types.MergePatchType, []byte("{}")), client.DryRunAll)
 	}).Should(gomega.MatchError(gomega.ContainSubstring("outside its watchNamespaces")))
 
-	options := controller.ManagerOptions()
-	options.WatchNamespaces = []string{watched}
-
-	setup := func(mgr ctrlmanager.Manager, o ctrl.Options) error {
-		registry := prometheus.NewRegistry()
-		return (&controller.Controller{
-			ResyncPeriod: time.Minute, Metrics: metrics.New(registry, "nats"), Registry: registry, Transport: jswire.Over,
-		}).Setup(t.Context(), mgr, o)
+	run := func() (stop func()) {
+		return env.Run(t, config, must.Return(controller.NewProgram(nil))(t), env.Hooks{}, watched)
 	}
 
-	stop := env.Run(t, config, options, setup)
+	stop := run()
 	get := func(c client.Client) error { return c.Get(t.Context(), client.ObjectKeyFromObject(stream), stream) }
 	in.Eventually(func() ([]metav1.Condition, error) {
 		err := get(in.env.Client)
@@ -122,6 +111,6 @@ func TestControllerReleasesResourcesOfADeletedNamespace(t *testing.T) {
 	in.Eventually(get).WithArguments(as).Should(gomega.MatchError(apierrors.IsForbidden, "IsForbidden"))
 	stop()
 	in.Must(in.env.Client.Delete(t.Context(), stream))
-	env.Run(t, config, options, setup)
+	run()
 	in.Eventually(get).WithArguments(in.env.Client).Should(gomega.MatchError(apierrors.IsNotFound, "IsNotFound"))
 }

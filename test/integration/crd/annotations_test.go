@@ -18,9 +18,6 @@ import (
 
 func TestAnnotationsWithoutEffectAreAcceptedWithAWarning(t *testing.T) {
 	f := env.NewFixture(t, time.Minute)
-	for _, group := range []string{"garage.rajsingh.info", "nats.mikluko.io", "backup.holdfast.dev"} {
-		env.Policy(t, f.Client, f.Namespace, group+"_annotations.yaml")
-	}
 	f.Create("GarageCluster", "a", "storage: {metadata: {size: 1Gi}, data: {size: 1Gi}}")
 	f.Create("GarageBucket", "a", "clusterRef: {name: a}, globalAlias: photos")
 	f.Create("NatsCluster", "a", "version: 2.15.2, replicas: 1")

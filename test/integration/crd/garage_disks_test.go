@@ -9,8 +9,6 @@ import (
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
 func TestDataPathCannotShrink(t *testing.T) {
@@ -20,7 +18,6 @@ func TestDataPathCannotShrink(t *testing.T) {
 		t.Skip("admission policies need Kubernetes 1.30")
 	}
 	ns := e.Namespace(t)
-	env.Policy(t, e.Client, ns, "garage.rajsingh.info_disk-sizes.yaml")
 
 	for _, c := range []struct {
 		of     objectBuilder

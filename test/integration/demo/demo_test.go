@@ -125,7 +125,7 @@ func (d *demo) restartNATS() *ledgerproc.Ledger {
 	nodes := kubelet.Start(d.TB, d.Env.Config, kubelet.Options{
 		Namespace: d.Namespace, Servers: kubelet.ServersFromEnv(d.TB),
 	})
-	d.startOperator("holdfast-nats", "nats-cluster-controller")
+	d.startOperator("holdfast-nats", "cluster", "nats-cluster-controller")
 
 	await := func() {
 		d.watch(kind, name, natscluster.ConditionProgressing, func() bool {
@@ -152,7 +152,7 @@ func (d *demo) restartGarage() *ledgerproc.Ledger {
 	servers := kubelet.GarageFromEnv(d.TB)
 	image := slices.Max(slices.Collect(maps.Keys(servers)))
 	nodes := kubelet.Start(d.TB, d.Env.Config, kubelet.Options{Namespace: d.Namespace, Servers: servers})
-	d.startOperator("holdfast-garage", "garage-operator", "--default-garage-image="+image,
+	d.startOperator("holdfast-garage", "", "garage-operator", "--default-garage-image="+image,
 		"--unsafe-allow-no-leader-election") // there is only this process
 	await := func() {
 		d.watch(kind, name, v1beta2.ConditionReady, func() bool {
@@ -183,9 +183,9 @@ func (d *demo) restartGarage() *ledgerproc.Ledger {
 }
 
 // startOperator runs an operator's binary with the RBAC permissions of its chart. It logs to standard error.
-func (d *demo) startOperator(chart, name string, flags ...string) {
+func (d *demo) startOperator(chart, controller, name string, flags ...string) {
 	flags = append(flags, "--leader-elect=false", "--metrics-bind-address=0", "--health-probe-bind-address=0")
-	kubeconfig := env.Kubeconfig(d.TB, d.ChartUser(chart, ""), d.Namespace)
+	kubeconfig := env.Kubeconfig(d.TB, d.ChartUser(chart, controller), d.Namespace)
 	operator := exec.CommandContext(d.Context(), d.program(name), flags...)
 	operator.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig, "POD_NAMESPACE="+d.Namespace)
 	operator.Stderr = os.Stderr

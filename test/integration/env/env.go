@@ -1,4 +1,4 @@
-// Package env runs one kube-apiserver and etcd per test process, with the repository's CRDs installed.
+// Package env runs one kube-apiserver and etcd per test process, with the charts' CRDs and admission policies.
 // KUBEBUILDER_ASSETS names the directory with the binaries.
 //
 // There is no scheduler, kubelet, controller manager or garbage collector. The default admission plugins are enabled,
@@ -7,6 +7,7 @@ package env
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -35,6 +36,7 @@ import (
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 )
 
 const assetsVariable = "KUBEBUILDER_ASSETS"
@@ -69,12 +71,13 @@ type Env struct {
 }
 
 var (
-	once       sync.Once
-	shared     *Env
-	errShared  error
-	stoppable  bool // set by Main, which stops the API server
-	omitCRDs   bool // set by MainWithoutCRDs
-	wrapperDir string
+	once         sync.Once
+	shared       *Env
+	errShared    error
+	stoppable    bool // set by Main, which stops the API server
+	omitCRDs     bool // set by MainWithoutCRDs
+	omitPolicies bool // set by MainWithoutPolicies
+	wrapperDir   string
 )
 
 // Parallel is like Main, but runs the given number of tests at once. Use it for tests that mostly wait.
@@ -89,6 +92,12 @@ func Parallel(m *testing.M, tests int) {
 // MainWithoutCRDs is like Main for tests that use only built-in kinds. The API server starts in half the time.
 func MainWithoutCRDs(m *testing.M) {
 	omitCRDs = true
+	MainWithoutPolicies(m)
+}
+
+// MainWithoutPolicies is like Main for tests that install the admission policies themselves.
+func MainWithoutPolicies(m *testing.M) {
+	omitPolicies = true
 	Main(m)
 }
 
@@ -196,7 +205,10 @@ func start(wrappers string) (*Env, error) {
 	}
 	e.APIVersions = storedVersions(e.plane.CRDs)
 	e.Client, err = client.NewWithWatch(e.Config, client.Options{Scheme: e.Scheme})
-	return e, err
+	if err != nil || omitPolicies || os.Getenv(CompatVariable) != "" {
+		return e, err
+	}
+	return e, e.installPolicies(context.Background(), root)
 }
 
 func storedVersions(crds []*apiextensionsv1.CustomResourceDefinition) map[string]string {
@@ -211,16 +223,11 @@ func storedVersions(crds []*apiextensionsv1.CustomResourceDefinition) map[string
 	return all
 }
 
-// NewScheme returns a scheme with the built-in kinds and Holdfast's kinds. Managers modify their scheme, so they cannot
-// share one.
+// NewScheme returns a scheme with the built-in kinds and Holdfast's kinds, for a test's own clients.
 func NewScheme() *runtime.Scheme {
-	scheme := runtime.NewScheme()
-	if err := errors.Join(clientgoscheme.AddToScheme(scheme), natscluster.AddToScheme(scheme),
-		natsv1beta1.AddToScheme(scheme), natsjetstream.AddToScheme(scheme), natsauth.AddToScheme(scheme),
-		v1beta2.AddToScheme(scheme), garagev1beta1.AddToScheme(scheme), backup.AddToScheme(scheme)); err != nil {
-		panic(err) // the same kinds every time
-	}
-	return scheme
+	return manager.NewScheme(clientgoscheme.AddToScheme, natscluster.AddToScheme, natsv1beta1.AddToScheme,
+		natsjetstream.AddToScheme, natsauth.AddToScheme, v1beta2.AddToScheme, garagev1beta1.AddToScheme,
+		backup.AddToScheme)
 }
 
 // writeWrapper writes a script that runs the binary and, if setpriv is available, kills it when this process exits. A

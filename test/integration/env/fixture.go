@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,13 +12,11 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/test/support/must"
@@ -195,24 +192,6 @@ func (f *Fixture) Await(kind, name, conditionType, reason string) string {
 		return found.Reason + ": " + found.Message
 	}).Should(gomega.HavePrefix(reason+": "), "%s of %s %s", conditionType, kind, name)
 	return found.Message
-}
-
-// ChartUser returns a user who has, in all namespaces, the RBAC permissions that a chart grants to the given
-// controllers. The empty name stands for all of them.
-func (f *Fixture) ChartUser(chart string, controllers ...string) *rest.Config {
-	f.Helper()
-	return f.Env.UserWithRole(f.TB, ChartRole(f.TB, chart, controllers...))
-}
-
-// ChartRole returns the role of ChartUser.
-func ChartRole(tb testing.TB, chart string, controllers ...string) *rbacv1.ClusterRole {
-	tb.Helper()
-	role := &rbacv1.ClusterRole{}
-	for _, name := range controllers {
-		namespaced, clusterWide := ControllerRules(tb, chart, name)
-		role.Rules = slices.Concat(role.Rules, namespaced, clusterWide)
-	}
-	return role
 }
 
 // ScaleStatefulSet does what kubectl scale does.

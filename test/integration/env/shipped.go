@@ -20,7 +20,6 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
-	sigsyaml "sigs.k8s.io/yaml"
 )
 
 // Namespace creates a namespace with a default ServiceAccount and returns its name. It enforces the restricted Pod
@@ -87,58 +86,6 @@ func (e *Env) UserWithRole(tb testing.TB, roles ...client.Object) *rest.Config {
 		tb.Fatal("creating a user:", err)
 	}
 	return added.Config()
-}
-
-// ShippedRules returns the RBAC rules that a chart grants in watched namespaces, and those it grants cluster-wide.
-func ShippedRules(tb testing.TB, chart string) (namespaced, clusterWide []rbacv1.PolicyRule) {
-	tb.Helper()
-	return ControllerRules(tb, chart, "")
-}
-
-// ControllerRules is like ShippedRules for one of the chart's controllers, such as "cluster" or "jetstream".
-func ControllerRules(tb testing.TB, chart, controller string) (namespaced, clusterWide []rbacv1.PolicyRule) {
-	tb.Helper()
-	root, err := repository()
-	if err != nil {
-		tb.Fatal(err)
-	}
-
-	files, err := filepath.Glob(filepath.Join(root, "charts", chart, "files", "rules", controller+"*.yaml"))
-	if err != nil || len(files) == 0 {
-		tb.Fatalf("%s has no rules: %v", chart, err)
-	}
-
-	for _, file := range files {
-		rules := readRules(tb, file)
-		if strings.HasSuffix(file, "-everywhere.yaml") {
-			clusterWide = append(clusterWide, rules...)
-		} else {
-			namespaced = append(namespaced, rules...)
-		}
-	}
-	return namespaced, clusterWide
-}
-
-// RecoveryRules returns the cluster-wide rules that the chart value automaticRecovery.enabled adds.
-func RecoveryRules(tb testing.TB, chart string) []rbacv1.PolicyRule {
-	tb.Helper()
-	root, err := repository()
-	if err != nil {
-		tb.Fatal(err)
-	}
-	return readRules(tb, filepath.Join(root, "charts", chart, "files", "rules", "optional", "automatic-recovery.yaml"))
-}
-
-func readRules(tb testing.TB, file string) (rules []rbacv1.PolicyRule) {
-	tb.Helper()
-	content, err := os.ReadFile(file)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	if err := sigsyaml.UnmarshalStrict(content, &rules); err != nil {
-		tb.Fatalf("%s: %v", file, err)
-	}
-	return rules
 }
 
 // Samples returns the objects in config/samples, keyed by file name.
@@ -263,24 +210,6 @@ func CRD(tb testing.TB, file string) (crd *unstructured.Unstructured, size int) 
 		tb.Fatal(err)
 	}
 	return crd, len(content)
-}
-
-// Policy installs a policy from config/admission and binds it to one namespace. Enforcement starts after a short delay.
-func Policy(tb testing.TB, c client.Client, namespace, file string) {
-	tb.Helper()
-	content := readConfig(tb, "admission", file)
-	for _, object := range Decode(tb, content) {
-		if object.GetKind() == "ValidatingAdmissionPolicyBinding" {
-			object.SetName(object.GetName() + "." + namespace)
-			at := []string{"spec", "matchResources", "namespaceSelector", "matchLabels", corev1.LabelMetadataName}
-			if err := unstructured.SetNestedField(object.Object, namespace, at...); err != nil {
-				tb.Fatal(err)
-			}
-		}
-		if err := c.Create(tb.Context(), object); client.IgnoreAlreadyExists(err) != nil {
-			tb.Fatalf("installing %s: %v", file, err)
-		}
-	}
 }
 
 // WildcardUser returns a client that a Role allows everything in the fixture's namespace.

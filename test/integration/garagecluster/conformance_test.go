@@ -141,7 +141,7 @@ func TestExternalGatewayGetsAndLosesItsRole(t *testing.T) {
 		env.Conditions("Ready=True/ClusterReady"))
 	f.Eventually(bucket.Put).WithArguments(t.Context(), outside, "object", []byte("content")).Should(gomega.Succeed())
 
-	f.usePolicy(firstNode)
+	f.expectProtected(firstNode)
 	f.Must(f.deleteNode("elsewhere"))
 	f.AwaitGone("GarageNode", "elsewhere")
 	f.expectRoles(2, 0)

@@ -22,7 +22,6 @@ import (
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
-	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -97,7 +96,6 @@ func TestRejectedDiskIsCorrected(t *testing.T) {
 		Type: corev1.LimitTypePersistentVolumeClaim, Max: corev1.ResourceList{"storage": resource.MustParse("5Gi")},
 	}}
 	l.Must(l.Client.Create(t.Context(), limit))
-	env.Policy(t, l.Client, l.Namespace, "garage.rajsingh.info_disk-sizes.yaml")
 
 	cluster := l.cluster(oneNode, l.withToken(), func(c *v1beta2.GarageCluster) {
 		c.Spec.Storage.ClaimNames = v1beta2.ClaimNames{Metadata: "meta-{ordinal}", Data: "blocks-{ordinal}"}

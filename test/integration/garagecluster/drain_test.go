@@ -185,7 +185,7 @@ func TestScaleDownAndUpAgain(t *testing.T) {
 	pvcs := l.pvcs()
 	identities := l.identities()
 
-	l.usePolicy("garage-storage-0")
+	l.expectProtected("garage-storage-0")
 	l.expectPlannedAmounts()
 
 	l.scale(cluster, 2)

@@ -285,7 +285,7 @@ func TestUnconfirmedFactorChangeRestartsNothing(t *testing.T) {
 	before := l.podUIDs()
 	l.Expect(l.mergePatch(l.cluster, "spec: {replication: {factor: 2}}")).To(gomega.Succeed())
 	l.waitForAdvice(l.cluster, "purge-cluster-layout=factor=2")
-	l.installPolicy("garagecluster-update", func() error {
+	l.awaitRefusal(func() error {
 		changed := l.cluster.DeepCopy()
 		changed.Spec.Replication.Factor = 3
 		return l.Client.Patch(t.Context(), changed, client.MergeFrom(l.cluster), client.DryRunAll)

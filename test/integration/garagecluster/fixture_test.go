@@ -5,6 +5,7 @@ package garagecluster
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -12,24 +13,19 @@ import (
 
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
-	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
@@ -99,11 +95,7 @@ func newFixture(tb testing.TB) *fixture {
 	tb.Helper()
 	l := &fixture{Fixture: env.NewFixture(tb, wait)}
 
-	// The controller gets exactly the RBAC permissions of the chart's ServiceAccount.
-	there, everywhere := env.ShippedRules(tb, "holdfast-garage")
-	l.user = l.Env.UserWithRole(tb, &rbacv1.Role{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace}, Rules: there,
-	}, &rbacv1.ClusterRole{Rules: everywhere})
+	l.user = l.Env.ControllerUser(tb, env.Release{Chart: "holdfast-garage", Watched: []string{l.Namespace}})
 	l.user.Wrap(l.requests.Through)
 	return l
 }
@@ -138,24 +130,19 @@ func (l *fixture) startController(o controllerOptions) (stop func()) {
 		config.Wrap(o.transport)
 	}
 
-	options := manager.Options{
-		FieldOwner: garagecontroller.Owner, Cached: garagecontroller.Cached(), WatchNamespaces: []string{l.Namespace},
-	}
-	return env.Run(l.TB, config, options, func(mgr ctrlmanager.Manager, options controller.Options) error {
-		reconciler := &garagecontroller.Reconciler{
-			Clock: o.clock, Transport: o.admin, DefaultImage: cmp.Or(o.defaultImage, image),
-			ScanImage: "holdfast-dev/garage-operator", OwnerID: o.ownerID, StepTime: o.stepTime,
-			AutomaticRecovery: o.recovery,
-			PodDefaults:       o.podDefaults,
-			RevokeAgain:       o.revoke,
-		}
+	program := garageenv.NewProgram(l.TB, "--default-garage-image="+cmp.Or(o.defaultImage, image),
+		"--operator-image=holdfast-dev/garage-operator", fmt.Sprint("--automatic-recovery=", o.recovery))
+	program.OwnerID = cmp.Or(o.ownerID, program.OwnerID)
 
-		garageenv.Wire(reconciler, mgr)
-		if o.api != nil {
-			reconciler.Client, reconciler.Live = o.api(reconciler.Client, reconciler.Live)
-		}
-		return reconciler.Setup(mgr, options)
-	})
+	r := program.Clusters
+	r.Transport = o.admin
+	r.StepTime = o.stepTime
+	r.PodDefaults = o.podDefaults
+	r.RevokeAgain = o.revoke
+	if o.clock != nil {
+		r.Clock = o.clock
+	}
+	return env.Run(l.TB, config, program, env.Hooks{API: o.api}, l.Namespace)
 }
 
 const clusterName = "garage"

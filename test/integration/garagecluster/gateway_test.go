@@ -74,7 +74,7 @@ func TestUnifiedGatewaysRollAndScale(t *testing.T) {
 	t.Parallel()
 
 	l, cluster, bucket := startWithGateways(t, 1)
-	l.usePolicy("garage-storage-0")
+	l.expectProtected("garage-storage-0")
 	l.rollAndScale(cluster, bucket, "garage-gateway")
 	l.Expect(cluster.Status.StorageReplicas).To(gomega.HaveValue(gomega.BeEquivalentTo(2)))
 	l.Expect(cluster.Status.GatewayReadyReplicas).To(gomega.HaveValue(gomega.BeEquivalentTo(1)))

@@ -120,7 +120,7 @@ func TestUserManagedNodes(t *testing.T) {
 	cluster := l.cluster(spec)
 	l.awaitReady(cluster)
 
-	l.usePolicy("garage-storage-0")
+	l.expectProtected("garage-storage-0")
 	roles := l.roles("mine-0")
 	if len(roles) != 3 || *cluster.Status.LayoutVersion != 1 {
 		t.Errorf("version %d of the layout is %+v", *cluster.Status.LayoutVersion, roles)

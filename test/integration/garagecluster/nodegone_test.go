@@ -15,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -43,26 +42,14 @@ func startAutomatic(t *testing.T) (l *drainFixture, o controllerOptions, stop fu
 	t.Helper()
 	l, stop = startRecoveries(t, 3, 3)
 	stop()
-	l.useLossPolicies()
 	l.AddSpareNode()
 
-	there, everywhere := env.ShippedRules(t, "holdfast-garage")
-	l.user = l.Env.UserWithRole(t, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace}, Rules: there},
-		&rbacv1.ClusterRole{Rules: slices.Concat(everywhere, env.RecoveryRules(t, "holdfast-garage"))})
+	l.user = l.Env.ControllerUser(t, env.Release{
+		Chart: "holdfast-garage", Watched: []string{l.Namespace}, Values: "automaticRecovery.enabled=true",
+	})
 	l.setGracePeriod("30s")
 	o = controllerOptions{clock: l.clock, recovery: true}
 	return l, o, l.startController(o)
-}
-
-func (l *fixture) useLossPolicies() {
-	l.Helper()
-	const node = "garage-storage-0"
-	l.usePolicy(node)
-	l.installPolicy("garagenode-loss", func() error {
-		invalid := new(l.nodes()[node])
-		metav1.SetMetaDataAnnotation(&invalid.ObjectMeta, v1beta2.AnnotationRemoveLostRole, "another ID")
-		return l.Client.Update(l.Context(), invalid, client.DryRunAll)
-	})
 }
 
 func (l *drainFixture) setGracePeriod(period string) {
@@ -352,7 +339,6 @@ func TestRequestWithoutConsentToALossIsHeld(t *testing.T) {
 
 	const node, survivor = "garage-storage-2", "garage-storage-1"
 	l, stop := startRecoveries(t, 3, 3)
-	l.useLossPolicies()
 	stop()
 	l.stopForGood(node)
 	l.requestReplacement(l.nodes()[node], lostnode.NoLoss)
@@ -471,7 +457,6 @@ func TestOneRequestReplacesANodeWhoseHostIsGone(t *testing.T) {
 
 	const node = "garage-storage-2"
 	l, _ := startRecoveries(t, 4, 3)
-	l.useLossPolicies()
 	l.pin(node, bothVolumes...)
 	pvcs := l.pvcs()
 

@@ -92,7 +92,7 @@ func TestDeletePolicy(t *testing.T) {
 		l.Expect(l.Client.Status().Update(t.Context(), &node)).To(gomega.Succeed())
 	}
 
-	l.usePolicy("member")
+	l.expectProtected("member")
 	for name, c := range cases {
 		err := l.deleteNode(name, client.DryRunAll)
 		if apierrors.IsForbidden(err) != c.refused {
@@ -177,7 +177,7 @@ func TestUpdatePolicy(t *testing.T) {
 	unzoned := func(spec *v1beta2.GarageClusterSpec) { spec.Zone = "" }
 	fsync := func(spec *v1beta2.GarageClusterSpec) { spec.Storage.DataFsync = new(true) }
 	settled()
-	l.installPolicy("garagecluster-update", func() error { return edit(4, zone) })
+	l.awaitRefusal(func() error { return edit(4, zone) })
 
 	for _, c := range []struct {
 		is       func()

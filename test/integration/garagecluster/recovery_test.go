@@ -241,8 +241,8 @@ func TestLostNodeIsReplacedInPlace(t *testing.T) {
 	t.Parallel()
 	const node = "garage-storage-2"
 	l, _ := startRecoveries(t, 3, 3)
-	l.usePolicy(node)
-	l.installPolicy("garagenode-loss", func() error {
+	l.expectProtected(node)
+	l.awaitRefusal(func() error {
 		return l.annotate(&v1beta1.GarageNode{}, node, v1beta2.AnnotationRemoveLostRole+"="+time.Now().String())
 	})
 	l.loseVolumes(node, "metadata", "data")
@@ -473,7 +473,7 @@ func TestCycleReplacesHealthyNode(t *testing.T) {
 
 	const source, sibling = "garage-storage-2", "garage-r1-storage-2"
 	l, _ := startRecoveries(t, 3, 3)
-	l.usePolicy(source)
+	l.expectProtected(source)
 	retention := func(policy string) {
 		l.Expect(l.mergePatch(l.cluster, "spec: {storage: {pvcRetentionPolicy: {whenDeleted: "+policy+"}}}")).
 			To(gomega.Succeed())

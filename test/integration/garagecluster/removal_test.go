@@ -23,22 +23,20 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
-	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// usePolicy installs the DELETE policy for the test's namespace and waits until it rejects deleting node.
-func (l *fixture) usePolicy(node string) {
+// expectProtected checks that the admission policy refuses to delete a node.
+func (l *fixture) expectProtected(node string) {
 	l.Helper()
-	l.installPolicy("garagenode-delete", func() error { return l.deleteNode(node, client.DryRunAll) })
+	l.awaitRefusal(func() error { return l.deleteNode(node, client.DryRunAll) })
 }
 
-// installPolicy installs a policy for the test's namespace and waits until it rejects the probe.
-func (l *fixture) installPolicy(name string, probe func() error) {
+// awaitRefusal waits until an admission policy refuses a request.
+func (l *fixture) awaitRefusal(request func() error) {
 	l.Helper()
-	env.Policy(l.TB, l.Client, l.Namespace, "garage.rajsingh.info_"+name+".yaml")
-	l.Eventually(probe).Should(gomega.Satisfy(apierrors.IsForbidden))
+	l.Eventually(request).Should(gomega.Satisfy(apierrors.IsForbidden))
 }
 
 func (l *fixture) deleteNode(name string, options ...client.DeleteOption) error {
@@ -92,13 +90,13 @@ func TestDeletedMember(t *testing.T) {
 	cluster := l.cluster()
 	l.awaitReady(cluster)
 
-	l.Expect(l.deleteNode("garage-storage-1")).To(gomega.Succeed())
-	l.usePolicy("garage-storage-0")
 	if err := l.deleteNode("garage-storage-0"); !apierrors.IsForbidden(err) || !strings.Contains(err.Error(),
 		"kubectl annotate garagenode garage-storage-0 -n "+l.Namespace+" garage.rajsingh.info/drain=true") {
 		t.Errorf("want a rejection that names the drain command, got %v", err)
 	}
 
+	l.RemovePolicies()
+	l.Expect(l.deleteNode("garage-storage-1")).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
 		held := meta.FindStatusCondition(l.nodes()["garage-storage-1"].Status.Conditions, v1beta1.ConditionDrainPrepared)
 		g.Expect(held).NotTo(gomega.BeNil())
@@ -191,7 +189,7 @@ func TestRecreatedClusterAdoptsPVCs(t *testing.T) {
 	cluster := l.cluster(known)
 	l.awaitReady(cluster)
 
-	l.usePolicy("garage-storage-0")
+	l.expectProtected("garage-storage-0")
 	identities := l.identities()
 	object := []byte(strings.Repeat("a block of its own ", 1000))
 

@@ -416,7 +416,7 @@ func TestManualClusterIsDeletedInAnyOrder(t *testing.T) {
 	expectReadable := l.storeObject("first-0")
 	pods := l.podUIDs()
 	pvcs := l.pvcs()
-	l.installPolicy("garagenode-delete", func() error {
+	l.awaitRefusal(func() error {
 		return l.deleteNode("first", client.DryRunAll, client.PropagationPolicy(metav1.DeletePropagationForeground))
 	})
 
@@ -526,7 +526,7 @@ func TestRecreatedClusterReplacesAMissingNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l, _ := startRecoveries(t, 3, 3)
-			l.usePolicy("garage-storage-2")
+			l.expectProtected("garage-storage-2")
 			blocks := len(l.replicaCounts())
 			before := l.identities()
 			l.deleteAndWait(l.getCluster(l))

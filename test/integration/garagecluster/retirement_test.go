@@ -115,7 +115,7 @@ func TestSiteRetiresWithoutLosingObjects(t *testing.T) {
 
 	east, west := startRetirement(t, 1)
 	tryDelete := func() error { return west.Client.Delete(t.Context(), west.cluster, client.DryRunAll) }
-	west.installPolicy("garagecluster-delete", tryDelete)
+	west.awaitRefusal(tryDelete)
 	west.patch(requestRetirement)
 	west.waitForReason(west.cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonRetirementBlocked)
 	verify := east.startLedger(east.bucket, "garage")

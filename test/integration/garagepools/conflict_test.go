@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -140,7 +139,6 @@ func TestForgedMemberStartsNothing(t *testing.T) {
 	}}), client.Options{Scheme: f.Env.Scheme})
 	f.Must(err)
 
-	env.Policy(t, f.Client, f.Namespace, "garage.rajsingh.info_garagenode-create.yaml")
 	f.Eventually(func() error { return tenant.Create(t.Context(), forged.DeepCopy(), client.DryRunAll) }).
 		Should(gomega.MatchError(gomega.ContainSubstring("Only the operator creates pool members")))
 
@@ -162,7 +160,6 @@ func TestForgedMemberStartsNothing(t *testing.T) {
 func TestPolicySeparatesMembershipChanges(t *testing.T) {
 	f := newFixture(t)
 	f.bootstrap()
-	env.Policy(t, f.Client, f.Namespace, "garage.rajsingh.info_garagecluster-update.yaml")
 	type spec = v1beta2.GarageClusterSpec
 
 	reselect := func(and func(*spec)) error {

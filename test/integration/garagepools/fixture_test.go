@@ -5,7 +5,6 @@ package garagepools
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	"github.com/onsi/gomega"
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -24,7 +22,6 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -35,6 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/garagefake"
@@ -99,20 +97,11 @@ func newFixtureOf(t *testing.T, version string) *fixture {
 	}
 
 	f.CreateSecret("token", map[string]string{render.KeyAdminToken: garagefake.Token})
-	f.user = f.Env.UserWithRole(t, &rbacv1.ClusterRole{Rules: f.shippedRules()})
+	f.user = f.Env.ControllerUser(t, env.Release{Chart: "holdfast-garage", Values: "nodeLocalPools.enabled=true"})
 	f.user.Wrap(f.requests.Through)
 	f.restartOperator()
 	f.Eventually(func() error { return f.operator.Live.List(t.Context(), &corev1.NodeList{}) }).Should(gomega.Succeed())
 	return f
-}
-
-func (f *fixture) shippedRules() []rbacv1.PolicyRule {
-	content, err := os.ReadFile("../../../charts/holdfast-garage/files/rules/optional/node-local-pools.yaml")
-	f.Must(err)
-	var pools []rbacv1.PolicyRule
-	f.Must(yaml.UnmarshalStrict(content, &pools))
-	namespaced, clusterWide := env.ShippedRules(f.TB, "holdfast-garage")
-	return slices.Concat(pools, namespaced, clusterWide)
 }
 
 // restartOperator replaces the reconciler, which loses its in-memory state.
@@ -125,17 +114,22 @@ func (f *fixture) restartOperator() {
 		admin = f.victim.WrapServerTransport(admin, func(r *http.Request) string { return r.URL.Path })
 	}
 
+	program := garageenv.NewProgram(f.TB,
+		"--node-local-pools", "--default-garage-image=dxflrs/garage:v"+f.version, "--operator-image=operator")
 	c, err := client.New(config, client.Options{
-		Scheme: f.Env.Scheme, Mapper: f.Client.RESTMapper(), FieldOwner: controller.Owner,
+		Scheme: program.Scheme, Mapper: f.Client.RESTMapper(), FieldOwner: program.FieldOwner,
 	})
 	f.Must(err)
 
-	f.operator = &controller.Reconciler{
-		Client: c, Live: c, Transport: admin, Clock: f.clock, Pools: discovery.NewDiscoveryClientForConfigOrDie(config),
-		Events:       events.Recorder{Events: &clientevents.FakeRecorder{}},
-		Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
-		DefaultImage: "dxflrs/garage:v" + f.version, ScanImage: "operator",
-	}
+	// The tests call Reconcile themselves, so no manager runs.
+	f.operator = program.Clusters
+	f.operator.Client = c
+	f.operator.Live = c
+	f.operator.Transport = admin
+	f.operator.Clock = f.clock
+	f.operator.Pools = discovery.NewDiscoveryClientForConfigOrDie(config)
+	f.operator.Events = events.Recorder{Events: &clientevents.FakeRecorder{}}
+	f.operator.Metrics = metrics.New(prometheus.NewRegistry(), "garage_operator")
 }
 
 // pool returns a pool that selects the Nodes passed to selectHosts with the same name.

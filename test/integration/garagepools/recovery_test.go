@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -115,7 +114,6 @@ func TestMemoryIsRaisedDuringADrain(t *testing.T) {
 	f.selectHosts(poolName, intoPool, 3)
 	f.bootstrap()
 
-	env.Policy(t, f.Client, f.Namespace, "garage.rajsingh.info_garagecluster-update.yaml")
 	f.Eventually(func() error {
 		next := f.cluster.DeepCopy()
 		next.Spec.Storage.NodeLocalPools[0].Name = "b"

@@ -89,7 +89,6 @@ func TestAdminTokenInUseIsNotDeletedInTheForeground(t *testing.T) {
 	const kind = v1beta1.KindGarageAdminToken
 	f := newFixture(t, 0)
 	f.startOperator(nil, nil)
-	env.Policy(t, f.Client, f.Namespace, "garage.rajsingh.info_garageadmintoken-delete.yaml")
 	f.apply(clusterKind, "garage", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: admin}}",
 		"http://127.0.0.1:1")
 

@@ -208,7 +208,6 @@ func TestIngressesOfCluster(t *testing.T) {
 func TestRouteNeedsTheUsersOwnPermission(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 0)
-	env.Policy(t, f.Client, f.Namespace, "garage.rajsingh.info_exposure.yaml")
 	user, err := client.New(f.Env.UserWithRole(t, &rbacv1.ClusterRole{Rules: []rbacv1.PolicyRule{
 		{APIGroups: []string{v1beta1.GroupVersion.Group}, Resources: []string{"*"}, Verbs: []string{"*"}},
 		{APIGroups: []string{"gateway.networking.k8s.io"}, Resources: []string{"httproutes"}, Verbs: []string{"create"}},

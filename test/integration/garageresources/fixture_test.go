@@ -24,8 +24,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
-	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
@@ -79,21 +77,13 @@ func newFixture(t *testing.T, tenants int, moreClusterWide ...rbacv1.PolicyRule)
 	f := &fixture{Fixture: env.NewFixture(t, 2*time.Minute), clock: &shiftedClock{}}
 	f.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)
 
-	namespaced, clusterWide := env.ShippedRules(t, "holdfast-garage")
-	clusterWide = append(clusterWide, moreClusterWide...)
-	roles := []client.Object{&rbacv1.ClusterRole{Rules: clusterWide}, &rbacv1.Role{
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault}, // the operator's namespace
-		Rules: []rbacv1.PolicyRule{
-			{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create", "list", "delete"}},
-		},
-	}}
-
 	f.watched = []string{f.Namespace}
 	for range tenants {
 		f.watched = append(f.watched, f.Env.Namespace(t))
 	}
-	for _, namespace := range f.watched {
-		roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Rules: namespaced})
+	roles := env.Release{Chart: "holdfast-garage", Watched: f.watched}.Roles(t)
+	if moreClusterWide != nil {
+		roles = append(roles, &rbacv1.ClusterRole{Rules: moreClusterWide})
 	}
 	f.user = f.Env.UserWithRole(t, roles...)
 	f.CreateSecret("token", map[string]string{"admin-token": realgarage.Token + "\n"})
@@ -120,13 +110,12 @@ func (f *fixture) startOperator(api func(http.RoundTripper) http.RoundTripper, g
 	config := rest.CopyConfig(f.user)
 	config.Wrap(api)
 
-	return garageenv.Run(f.TB, config, garageenv.Operator{
-		Clusters: &garagecontroller.Reconciler{
-			Clock: f.clock, Transport: garage, Events: events.Recorder{Log: f.log},
-			DefaultImage: "dxflrs/garage:v2.5.0", ScanImage: "garage-operator", ResyncPeriod: time.Second,
-		},
-		DriftPeriod: cmp.Or(f.driftPeriod, time.Hour), Namespaced: f.namespaced, ReconcileTimeout: f.reconcileTimeout,
-	}, f.watched...)
+	program := garageenv.NewProgram(f.TB, "--resync-period=1s")
+	program.DriftPeriod = cmp.Or(f.driftPeriod, program.DriftPeriod)
+	program.IsNamespaced = f.namespaced != nil
+	program.Clusters.Clock = f.clock
+	program.Clusters.Transport = garage
+	return env.Run(f.TB, config, program, env.Hooks{Log: f.log, ReconcileTimeout: f.reconcileTimeout}, f.watched...)
 }
 
 // startServer starts a Garage that the operator does not run, and waits for its management handle.

@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -20,8 +19,6 @@ func TestTenantCannotLeaveKeyBehind(t *testing.T) {
 	const retain, release = `{"spec":{"deletionPolicy":"Retain"}}`, `{"metadata":{"finalizers":null}}`
 	f := startHandle(t, 1)
 	eve := f.tenant(1)
-	env.Policy(t, f.Client, eve.Namespace, "garage.rajsingh.info_garagekey-retain.yaml")
-	env.Policy(t, f.Client, eve.Namespace, "garage.rajsingh.info_status.yaml")
 	user := eve.WildcardUser()
 	patch := func(name, body string) error {
 		return user.Patch(t.Context(), eve.Object(keyKind, name), client.RawPatch(types.MergePatchType, []byte(body)),

@@ -180,7 +180,6 @@ func TestTenantCannotTakeANameDuringAnExchange(t *testing.T) {
 func TestFieldsWithoutEffectAreAcceptedWithWarning(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 0)
-	env.Policy(t, f.Client, f.Namespace, "garage.rajsingh.info_resource-warnings.yaml")
 	var warnings bytes.Buffer
 	config := rest.CopyConfig(f.Env.Config)
 	config.WarningHandler = rest.NewWarningWriter(&warnings, rest.WarningWriterOptions{})

@@ -24,7 +24,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
@@ -75,12 +74,7 @@ func startBehindTraefik(t *testing.T) *traefikFixture {
 		Namespace: f.Namespace, Servers: kubelet.DefaultGarageFromEnv(t), Job: garageenv.RunTask,
 	})
 
-	garageenv.Run(t, f.ChartUser("holdfast-garage", ""), garageenv.Operator{
-		Clusters: &garagecontroller.Reconciler{
-			DefaultImage: "dxflrs/garage:v2.5.0", ScanImage: "garage-operator", ResyncPeriod: time.Second,
-		},
-		DriftPeriod: time.Second,
-	})
+	garageenv.Run(&f.Fixture, garageenv.NewProgram(t, "--resync-period=1s", "--drift-period=1s"))
 
 	f.Create(v1beta2.KindGarageCluster, "garage",
 		"storage: {replicas: 1, metadata: {size: 1Gi}, data: {size: 1Gi}}, replication: {factor: 1}",

@@ -109,9 +109,9 @@ func (f *fixture) startOperator() {
 	f.Must(f.Client.Create(f.Context(), deployment)) // the plugin looks for it, and it runs no Pod
 	f.Must(f.Client.Status().Patch(f.Context(), deployment, client.RawPatch(types.MergePatchType,
 		[]byte(`{"status":{"replicas":1,"readyReplicas":1,"availableReplicas":1}}`))))
-	garageenv.Run(f.TB, f.ChartUser("holdfast-garage", ""), garageenv.Operator{
-		Clusters: &garagecontroller.Reconciler{Clock: fastclock.Clock{}, DefaultImage: "never/used:v2.99.0", ScanImage: "a"},
-	}, f.Namespace)
+	operator := garageenv.NewProgram(f.TB, "--default-garage-image=never/used:v2.99.0", "--operator-image=a")
+	operator.Clusters.Clock = fastclock.Clock{}
+	garageenv.Run(&f.Fixture, operator, f.Namespace)
 }
 
 func (f *fixture) helm(args ...string) (string, error) {

@@ -10,14 +10,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	jscontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/support/declaredaccess"
@@ -239,8 +237,7 @@ func TestUsersOfTheSamplesConsume(t *testing.T) {
 	t.Parallel()
 	l := runningLab(t, 2, 3)
 	team := l.tenant(1)
-	natsenv.RunJetStream(t, l.ChartUser("holdfast-nats", "jetstream", "move-leases"),
-		&jscontroller.Controller{ResyncPeriod: 5 * time.Second, LeaseNamespace: l.Namespace}, l.namespaces...)
+	natsenv.Run(&l.Fixture, natsenv.NewJetStream(&l.Fixture, "--resync-period=5s"), l.namespaces...)
 	sample := must.Return(os.ReadFile("../../../config/samples/nats-application.yaml"))(t)
 	localize := strings.NewReplacer("namespace: default", "namespace: "+l.Namespace,
 		"namespace: billing", "namespace: "+team.Namespace, "nats://demo.default.svc:4222", l.servers[0].Client)

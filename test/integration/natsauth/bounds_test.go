@@ -195,7 +195,6 @@ func TestForgedStatusRevokesAndTakesNothing(t *testing.T) {
 	l.Eventually(func() string { return eve.account("thief").PublicKey }).ShouldNot(gomega.Equal(victim.PublicKey))
 	l.Expect(storedJWT(l.servers[0], victim.PublicKey)).To(gomega.Equal(victim.JWT))
 
-	env.Policy(t, l.Client, eve.Namespace, "auth.nats.mikluko.io_status.yaml")
 	anything := []string{"*"}
 	tenant, err := client.New(l.Env.UserWithRole(t, &rbacv1.Role{
 		ObjectMeta: metav1.ObjectMeta{Namespace: eve.Namespace},

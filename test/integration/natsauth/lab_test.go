@@ -3,6 +3,7 @@
 package natsauth
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -16,8 +17,6 @@ import (
 
 	"github.com/go-logr/logr"
 	"github.com/prometheus/client_golang/prometheus"
-	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -70,20 +69,13 @@ type lab struct {
 func newLab(tb testing.TB, namespaces, servers int, roles ...client.Object) *lab {
 	tb.Helper()
 	d := &deployment{env: env.Start(tb), logFile: filepath.Join(tb.TempDir(), "log")}
-	rules, clusterWide := env.ControllerRules(tb, "holdfast-nats", "auth")
-	roles = append(roles, &rbacv1.ClusterRole{Rules: clusterWide})
-	for i := range namespaces {
+	for range namespaces {
 		d.namespaces = append(d.namespaces, d.env.Namespace(tb))
-		roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: d.namespaces[i]}, Rules: rules})
 	}
 
-	// The chart grants this in the controller's own namespace.
 	d.home = d.env.Namespace(tb)
-	roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: d.home}, Rules: []rbacv1.PolicyRule{
-		{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create", "list", "delete"}},
-		{APIGroups: []string{"events.k8s.io"}, Resources: []string{"events"}, Verbs: []string{"create", "patch"}},
-	}})
-	d.config = d.env.UserWithRole(tb, roles...)
+	release := env.Release{Chart: "holdfast-nats", Controller: "auth", Namespace: d.home, Watched: d.namespaces}
+	d.config = d.env.UserWithRole(tb, append(release.Roles(tb), roles...)...)
 	l := d.bind(tb, 0)
 	logs, err := os.Create(d.logFile)
 	l.Must(err)
@@ -144,9 +136,11 @@ func (l *lab) start(transports ...func(http.RoundTripper) http.RoundTripper) {
 		config.Wrap(transport)
 	}
 	l.registry = prometheus.NewRegistry()
-	options := l.options
-	options.Registry = l.registry
-	l.stop = natsenv.RunAuth(l.TB, config, options, l.namespaces...)
+	program := natsenv.NewAuth(&l.Fixture)
+	program.Auth = l.options
+	program.ResyncPeriod = l.options.ResyncPeriod
+	program.OwnerID = cmp.Or(l.options.OwnerID, program.OwnerID)
+	l.stop = env.Run(l.TB, config, program, env.Hooks{Registry: l.registry, Log: l.options.Log}, l.namespaces...)
 }
 
 // applySample creates the objects in reverse order, so that each precedes its dependencies.

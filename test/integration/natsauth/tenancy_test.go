@@ -134,7 +134,6 @@ func TestTenantCannotRemoveFinalizers(t *testing.T) {
 	t.Parallel()
 
 	l := runningLab(t, 1, 1)
-	env.Policy(t, l.Client, l.Namespace, "auth.nats.mikluko.io_finalizers.yaml")
 	tenant := l.WildcardUser()
 	credentials := l.credentials("shop")
 

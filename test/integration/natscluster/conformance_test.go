@@ -21,8 +21,6 @@ import (
 	jsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
-	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
-	jscontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
@@ -93,12 +91,13 @@ func TestStoriesOfOnePlatform(t *testing.T) {
 	home := site{lab: start(t), name: "demo"}
 	payments := home.Env.Namespace(t)
 	stranger := home.Env.Namespace(t)
-	natsenv.RunAuth(t, home.ChartUser("holdfast-nats", "auth"), authcontroller.Options{
-		SystemConnection: home.Key("auth-controller"),
-		ResyncPeriod:     time.Hour, RetryPeriod: 2 * time.Second, PollPeriod: 2 * time.Second, ServerGrace: time.Minute,
-	}, home.Namespace, payments, stranger)
-	natsenv.RunJetStream(t, home.ChartUser("holdfast-nats", "jetstream", "move-leases"),
-		&jscontroller.Controller{ResyncPeriod: 10 * time.Second, LeaseNamespace: home.Namespace}, home.Namespace, payments)
+	auth := natsenv.NewAuth(
+		&home.Fixture,
+		natsenv.SystemConnection(&home.Fixture, "auth-controller"),
+		"--resync-period=1h",
+	)
+	natsenv.Run(&home.Fixture, auth, home.Namespace, payments, stranger)
+	natsenv.Run(&home.Fixture, natsenv.NewJetStream(&home.Fixture, "--resync-period=10s"), home.Namespace, payments)
 
 	if !t.Run("2 auth plane", func(t *testing.T) { expectAuthPlane(home.within(t, home.Namespace)) }) {
 		return

@@ -15,7 +15,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -171,7 +170,6 @@ func TestDeletionInTheForeground(t *testing.T) {
 	l.Add(withJetStream("demo", 1))
 	l.untilSteady("demo")
 
-	env.Policy(t, l.Client, l.Namespace, "cluster.nats.mikluko.io_natscluster-delete.yaml")
 	foreground := client.PropagationPolicy(metav1.DeletePropagationForeground)
 	l.Eventually(func() error {
 		return l.Client.Delete(t.Context(), l.cluster("demo"), foreground, client.DryRunAll)

@@ -5,6 +5,7 @@ package natscluster
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,22 +14,15 @@ import (
 	"time"
 
 	"github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
@@ -38,6 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
@@ -158,12 +153,7 @@ func (l *lab) startController(o controllerOptions) (stop func()) {
 	if o.transport != nil {
 		config.Wrap(o.transport)
 	}
-	options := manager.Options{
-		FieldOwner: clustercontroller.Owner, Cached: clustercontroller.Cached(), WatchNamespaces: namespaces,
-	}
-	end := env.Run(l.TB, config, options, func(mgr ctrlmanager.Manager, options controller.Options) error {
-		return l.reconciler(mgr, o).Setup(mgr, options)
-	})
+	end := env.Run(l.TB, config, l.program(o), env.Hooks{API: o.api, Log: l.log.logger()}, namespaces...)
 	stopped := false
 	l.Cleanup(func() {
 		if !stopped && !l.Failed() {
@@ -176,34 +166,30 @@ func (l *lab) startController(o controllerOptions) (stop func()) {
 	}
 }
 
-// reconciler builds the production reconciler with the test's overrides.
-func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clustercontroller.Reconciler {
-	pool := l.systemPool()
-	reconciler := &clustercontroller.Reconciler{
-		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Monitor: o.monitor, Clock: o.clock, OwnerID: o.ownerID,
-		System: observe.Pooled(pool), Disconnect: pool.Forget,
-		Events:    events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: l.log.logger()},
-		Metrics:   metrics.New(prometheus.NewRegistry(), "nats_operator"),
-		Namespace: controllerNamespace,
-		Exporter:  exporter, StoreCheckImage: o.storeCheckImage, ResyncPeriod: o.resync,
-		ScrubImage: cmp.Or(o.scrubImage, l.scrubImage), ScrubTransport: sidecars{l}, PodDefaults: o.podDefaults,
-		AutomaticRecovery: o.automaticRecovery,
-	}
+// program returns the controller with the test's overrides.
+func (l *lab) program(o controllerOptions) *clustercontroller.Program {
+	program := natsenv.NewCluster(&l.Fixture, "--store-check-image="+o.storeCheckImage,
+		"--scrub-image="+cmp.Or(o.scrubImage, l.scrubImage), fmt.Sprint("--automatic-recovery=", o.automaticRecovery))
+	program.OwnerID = cmp.Or(o.ownerID, program.OwnerID)
+	program.ResyncPeriod = cmp.Or(o.resync, program.ResyncPeriod)
 
+	r := program.Clusters
+	r.Namespace = controllerNamespace
+	r.ScrubTransport = sidecars{l}
+	r.PodDefaults = o.podDefaults
 	if o.system == nil {
 		o.system = wrapSystem(func(c *sysapi.Client) observe.System { return rebound{c, l} })
 	}
-	reconciler.System = o.system(reconciler.System)
-	if o.api != nil {
-		reconciler.Client, reconciler.Live = o.api(reconciler.Client, reconciler.Live)
+	r.System = o.system(r.System)
+
+	r.Monitor = &monitorapi.Client{HTTP: &http.Client{Transport: &http.Transport{}}}
+	if o.monitor != nil {
+		r.Monitor = o.monitor
 	}
-	if o.monitor == nil {
-		reconciler.Monitor = &monitorapi.Client{HTTP: &http.Client{Transport: &http.Transport{}}}
+	if o.clock != nil {
+		r.Clock = o.clock
 	}
-	if o.clock == nil {
-		reconciler.Clock = clock.RealClock{}
-	}
-	return reconciler
+	return program
 }
 
 // expectObservedGeneration waits until every NatsCluster's status reflects its latest spec.
@@ -220,22 +206,16 @@ func (l *lab) expectObservedGeneration() {
 // shippedUser returns a user with exactly the RBAC permissions of the chart's ServiceAccount.
 func (l *lab) shippedUser(o controllerOptions) (config *rest.Config, namespaces []string) {
 	l.Helper()
-	rules, clusterWide := env.ControllerRules(l.TB, "holdfast-nats", "cluster")
-	if o.automaticRecovery {
-		clusterWide = append(clusterWide, env.RecoveryRules(l.TB, "holdfast-nats")...)
+	if !o.everywhere {
+		namespaces = append(namespaces, l.Namespace)
 	}
-	if o.everywhere {
-		return l.Env.UserWithRole(l.TB, &rbacv1.ClusterRole{Rules: slices.Concat(rules, clusterWide)}), nil
+	if o.also != "" {
+		namespaces = append(namespaces, o.also)
 	}
-
-	roles := []client.Object{&rbacv1.ClusterRole{Rules: clusterWide}}
-	for _, namespace := range []string{l.Namespace, o.also} {
-		if namespace != "" {
-			namespaces = append(namespaces, namespace)
-			roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Rules: rules})
-		}
-	}
-	return l.Env.UserWithRole(l.TB, roles...), namespaces
+	return l.Env.ControllerUser(l.TB, env.Release{
+		Chart: "holdfast-nats", Controller: "cluster", Watched: namespaces,
+		Values: fmt.Sprint("automaticRecovery.enabled=", o.automaticRecovery),
+	}), namespaces
 }
 
 func (l *lab) cluster(name string) *v1beta1.NatsCluster {

@@ -15,11 +15,9 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
@@ -30,8 +28,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
-	jscontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
@@ -303,31 +299,16 @@ func (s site) connectAs(user string) {
 		fmt.Sprintf("servers: [%q], credentials: {secretKeyRef: {name: %s-creds}}", s.clientURL(s.name+"-0"), user))
 }
 
-// userWith returns a Kubernetes user with the named RBAC rules of the chart.
-func (s site) userWith(names ...string) *rest.Config {
-	role := &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace}}
-	everywhere := &rbacv1.ClusterRole{}
-	for _, name := range names {
-		rules, clusterWide := env.ControllerRules(s.TB, "holdfast-nats", name)
-		role.Rules = append(role.Rules, rules...)
-		everywhere.Rules = append(everywhere.Rules, clusterWide...)
-	}
-	return s.Env.UserWithRole(s.TB, role, everywhere)
-}
-
 func (s site) startClusterController() {
 	wrap := wrapSystem(func(c *sysapi.Client) observe.System { return rebound{c, s.lab} })
 	s.stopControllers = s.startController(controllerOptions{system: wrap})
 }
 
 func (s site) startAuthController() {
-	natsenv.RunAuth(s.TB, s.userWith("auth"), authcontroller.Options{
-		SystemConnection: s.Key("auth-controller"),
-		ResyncPeriod:     time.Hour, RetryPeriod: 5 * time.Second, PollPeriod: 5 * time.Second, ServerGrace: time.Minute,
-	}, s.Namespace)
+	auth := natsenv.NewAuth(&s.Fixture, natsenv.SystemConnection(&s.Fixture, "auth-controller"), "--resync-period=1h")
+	natsenv.Run(&s.Fixture, auth, s.Namespace)
 }
 
 func (s site) startJetStreamController() {
-	natsenv.RunJetStream(s.TB, s.userWith("jetstream", "move-leases"),
-		&jscontroller.Controller{ResyncPeriod: 10 * time.Second, LeaseNamespace: s.Namespace}, s.Namespace)
+	natsenv.Run(&s.Fixture, natsenv.NewJetStream(&s.Fixture, "--resync-period=10s"), s.Namespace)
 }

@@ -6,18 +6,22 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
+	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/mover"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -54,7 +58,9 @@ func TestRoleNamesExactlyTheMoveLeases(t *testing.T) {
 	for i := range 1000 {
 		used.Insert(mover.LeaseName(fmt.Sprint("cluster", i)))
 	}
-	rules, _ := env.ControllerRules(t, "holdfast-nats", "move-leases")
+	var rules []rbacv1.PolicyRule
+	content := must.Return(os.ReadFile("../../../charts/holdfast-nats/files/rules/move-leases.yaml"))(t)
+	must.Succeed(t, yaml.UnmarshalStrict(content, &rules))
 	gomega.NewWithT(t).Expect(rules).To(gomega.ConsistOf(
 		gomega.HaveField("Verbs", []string{"create"}), gomega.HaveField("ResourceNames", gomega.ConsistOf(sets.List(used)))))
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/onsi/gomega"
 	"github.com/prometheus/client_golang/prometheus"
 	eventsv1 "k8s.io/api/events/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -27,17 +26,15 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	ctrl "sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
@@ -81,18 +78,13 @@ func newFixture(tb testing.TB, namespaces int) *fixture {
 	}
 	f := &fixture{Fixture: env.NewFixture(tb, wait)}
 	f.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)
-	rules, clusterWide := env.ControllerRules(tb, "holdfast-nats", "jetstream")
-	roles := []client.Object{&rbacv1.ClusterRole{Rules: clusterWide}}
 	f.watched = []string{f.Namespace}
 	for range namespaces - 1 {
 		f.watched = append(f.watched, f.Env.Namespace(tb))
 	}
-	for _, namespace := range f.watched {
-		roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Rules: rules})
-	}
-	leases, _ := env.ControllerRules(tb, "holdfast-nats", "move-leases")
-	roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: f.watched[0]}, Rules: leases})
-	f.user = f.Env.UserWithRole(tb, roles...)
+	f.user = f.Env.ControllerUser(tb, env.Release{
+		Chart: "holdfast-nats", Controller: "jetstream", Namespace: f.Namespace, Watched: f.watched,
+	})
 	f.user.Wrap(f.requests.Through)
 	return f
 }
@@ -186,22 +178,17 @@ func (f *fixture) run(user *rest.Config, intercept interceptor) (stop func()) {
 	f.Helper()
 	f.registry = prometheus.NewRegistry()
 
-	c := &controller.Controller{
-		Registry: f.registry, LeaseNamespace: f.watched[0], OwnerID: f.ownerID,
-		ResyncPeriod: cmp.Or(f.period, resync), Metrics: metrics.New(f.registry, "nats_operator"),
-		Transport: func(conn *nats.Conn) jswire.Transport {
-			return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
-				return intercept(ctx, subject, func() ([]byte, error) { return jswire.Over(conn)(ctx, subject, body) })
-			}
-		},
+	program := must.Return(controller.NewProgram([]string{
+		"--move-lease-namespace=" + f.watched[0], "--max-concurrent-reconciles=2",
+	}))(f)
+	program.OwnerID = cmp.Or(f.ownerID, program.OwnerID)
+	program.ResyncPeriod = cmp.Or(f.period, resync)
+	program.JetStream.Transport = func(conn *nats.Conn) jswire.Transport {
+		return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
+			return intercept(ctx, subject, func() ([]byte, error) { return jswire.Over(conn)(ctx, subject, body) })
+		}
 	}
-
-	options := controller.ManagerOptions()
-	options.WatchNamespaces = f.watched
-	return env.Run(f.TB, user, options, func(mgr ctrlmanager.Manager, o ctrl.Options) error {
-		o.MaxConcurrentReconciles = 2
-		return c.Setup(f.Context(), mgr, o)
-	})
+	return env.Run(f.TB, user, program, env.Hooks{Registry: f.registry}, f.watched...)
 }
 
 // intercept records a request and passes it to the interceptor that inject has set.

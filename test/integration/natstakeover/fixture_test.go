@@ -19,32 +19,23 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/prometheus"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
-	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	source "github.com/holdfast-dev/holdfast/internal/cli/takeover/natschart"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/natschart"
@@ -142,25 +133,10 @@ func (f *fixture) startOperator() {
 	f.Must(f.Client.Status().Patch(f.Context(), deployment, client.RawPatch(types.MergePatchType,
 		[]byte(`{"status":{"replicas":1,"readyReplicas":1,"availableReplicas":1}}`))))
 
-	pool := &sysapi.Pool{Clock: clock.RealClock{}, Dial: sysapi.Dial}
-	f.Cleanup(pool.Close)
-	options := manager.Options{
-		FieldOwner: clustercontroller.Owner, Cached: clustercontroller.Cached(), WatchNamespaces: []string{f.Namespace},
-	}
-
-	setUp := func(mgr ctrlmanager.Manager, workers controller.Options) error {
-		reconciler := &clustercontroller.Reconciler{
-			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Monitor: monitor(), Clock: clock.RealClock{},
-			System: observe.Pooled(pool), Disconnect: pool.Forget,
-			Events:    events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner)},
-			Metrics:   metrics.New(prometheus.NewRegistry(), "nats_operator"),
-			Namespace: f.Namespace, StoreCheckImage: "operator",
-			Exporter: render.ExporterDefaults{Repository: "exporter", Tag: "1"},
-		}
-		return reconciler.Setup(mgr, workers)
-	}
-
-	f.stopOperator = env.Run(f.TB, f.ChartUser("holdfast-nats", "cluster"), options, setUp)
+	operator := natsenv.NewCluster(&f.Fixture,
+		"--store-check-image=operator", "--exporter-repository=exporter", "--exporter-tag=1")
+	operator.Clusters.Monitor = monitor()
+	f.stopOperator = natsenv.Run(&f.Fixture, operator, f.Namespace)
 }
 
 func monitor() monitorapi.Client {

@@ -15,33 +15,23 @@ import (
 	"syscall"
 
 	"github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/prometheus"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/natsconvert"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/storecheck"
-	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
-	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/support/natschart"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/process"
@@ -163,21 +153,7 @@ func (f *mixedCluster) claimOf(s *server) *corev1.PersistentVolumeClaim {
 }
 
 func (f *mixedCluster) runOperator() {
-	pool := &sysapi.Pool{Clock: clock.RealClock{}, Dial: sysapi.Dial}
-	f.Cleanup(pool.Close)
-	options := manager.Options{
-		FieldOwner: clustercontroller.Owner, Cached: clustercontroller.Cached(), WatchNamespaces: []string{f.Namespace},
-	}
-
-	env.Run(f.TB, f.Env.Config, options, func(mgr ctrlmanager.Manager, workers controller.Options) error {
-		reconciler := &clustercontroller.Reconciler{
-			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{}, StoreCheckImage: "operator",
-			Monitor: &monitorapi.Client{}, System: observe.Pooled(pool), Disconnect: pool.Forget,
-			Events:  events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner)},
-			Metrics: metrics.New(prometheus.NewRegistry(), "nats_operator"),
-		}
-		return reconciler.Setup(mgr, workers)
-	})
+	natsenv.Run(&f.Fixture, natsenv.NewCluster(&f.Fixture, "--store-check-image=operator"), f.Namespace)
 }
 
 // replace restarts a server with the operator's Pod template.

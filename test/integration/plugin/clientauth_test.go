@@ -16,7 +16,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/internal/cli"
-	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/support/testca"
@@ -71,10 +70,8 @@ func TestAuthControllerAndPluginPresentClientCertificates(t *testing.T) {
 	host := "demo." + f.Namespace + ".svc"
 	serverCA, _ := f.issue("server", host, "localhost")
 	_, certificate := f.issue("clients", "client")
-	natsenv.RunAuth(t, f.ChartUser("holdfast-nats", "auth"), authcontroller.Options{
-		SystemConnection: f.Key("auth-controller"),
-		ResyncPeriod:     time.Hour, RetryPeriod: time.Second, PollPeriod: time.Second, ServerGrace: time.Minute,
-	}, f.Namespace)
+	auth := natsenv.NewAuth(&f.Fixture, natsenv.SystemConnection(&f.Fixture, "auth-controller"), "--resync-period=1h")
+	natsenv.Run(&f.Fixture, auth, f.Namespace)
 
 	const operator = "operatorRef: {name: demo}"
 	f.Create("NatsOperator", "demo", "systemAccountRef: {name: sys}")

@@ -21,7 +21,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/operate"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
-	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
@@ -50,10 +49,9 @@ func (f *fixture) startAnyGarage(replicas, factor int) string {
 func (f *fixture) startGarageOperator(replicas, factor int) string {
 	f.startNodes(kubelet.DefaultGarageFromEnv(f.TB))
 	f.install("holdfast-garage", "controller.image.repository=a,controller.garageImage="+garageImage)
-	garageenv.Run(f.TB, f.ChartUser("holdfast-garage", ""), garageenv.Operator{
-		Clusters:    &garagecontroller.Reconciler{Clock: fastclock.Clock{}, DefaultImage: garageImage, ScanImage: "a"},
-		DriftPeriod: time.Hour,
-	}, f.Namespace)
+	operator := garageenv.NewProgram(f.TB, "--default-garage-image="+garageImage, "--operator-image=a")
+	operator.Clusters.Clock = fastclock.Clock{}
+	garageenv.Run(&f.Fixture, operator, f.Namespace)
 	f.CreateSecret("token", map[string]string{"admin-token": realgarage.Token})
 	return manifest("GarageCluster", "garage", fmt.Sprintf(`replication: {factor: %d}, network: {rpcTimeout: 10s},
 		storage: {replicas: %d, metadata: {size: 1Gi}, data: {size: 2Gi, storageClassName: %s}},

@@ -19,15 +19,13 @@ import (
 
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
-	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
 func (f *fixture) runJetStreamController() {
-	natsenv.RunJetStream(f.TB, f.ChartUser("holdfast-nats", ""),
-		&jetstreamcontroller.Controller{ResyncPeriod: time.Minute}, f.Namespace)
+	natsenv.Run(&f.Fixture, natsenv.NewJetStream(&f.Fixture, "--resync-period=1m"), f.Namespace)
 }
 
 // connectToExternalNATS starts a server outside Kubernetes, the NatsConnection demo and the JetStream controller.

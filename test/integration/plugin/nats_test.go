@@ -17,29 +17,18 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/prometheus"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
-	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
-	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
-	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
@@ -60,20 +49,8 @@ func (f *fixture) startNATSController(replicas int, more string) string {
 	f.startNodes(kubelet.ServersFromEnv(f.TB))
 	f.install("holdfast-nats", "cluster.image.repository=a,auth.image.repository=a,jetstream.image.repository=a,"+
 		"cluster.exporter.image.repository=exporter,cluster.exporter.image.tag=custom")
-	pool := &sysapi.Pool{Clock: clock.RealClock{}, Dial: sysapi.Dial}
-	f.Cleanup(pool.Close)
-	options := manager.Options{FieldOwner: natscontroller.Owner, Cached: natscontroller.Cached()}
-	options.WatchNamespaces = []string{f.Namespace}
-
-	env.Run(f.TB, f.ChartUser("holdfast-nats", ""), options, func(mgr ctrlmanager.Manager, o controller.Options) error {
-		return (&natscontroller.Reconciler{
-			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{}, Namespace: f.Namespace,
-			Monitor: monitorapi.Client{}, System: observe.Pooled(pool),
-			Events:   events.Recorder{Events: mgr.GetEventRecorder(natscontroller.Owner)},
-			Metrics:  metrics.New(prometheus.NewRegistry(), "nats"),
-			Exporter: render.ExporterDefaults{Repository: "exporter", Tag: "custom"},
-		}).Setup(mgr, o)
-	})
+	operator := natsenv.NewCluster(&f.Fixture, "--exporter-repository=exporter", "--exporter-tag=custom")
+	natsenv.Run(&f.Fixture, operator, f.Namespace)
 	return manifest("NatsCluster", "demo", fmt.Sprintf(`version: 2.15.4, replicas: %d, jetstream: {
 		volumeClaimTemplate: {spec: {storageClassName: %s, resources: {requests: {storage: 1Gi}}}}}%s`,
 		replicas, f.Namespace, more))

@@ -19,8 +19,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
-	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
-	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
@@ -145,10 +143,8 @@ func (w *world) obstacle(d declared) metav1.Condition {
 
 // startOperatorMode starts NATS servers that trust the NatsOperator demo.
 func (w *world) startOperatorMode(size int) {
-	natsenv.RunAuth(w.TB, w.ChartUser("holdfast-nats", "auth"), authcontroller.Options{
-		SystemConnection: w.Key("auth"),
-		ResyncPeriod:     time.Hour, RetryPeriod: time.Second, PollPeriod: time.Second, ServerGrace: time.Minute,
-	}, w.Namespace, w.tenant.Namespace)
+	auth := natsenv.NewAuth(&w.Fixture, natsenv.SystemConnection(&w.Fixture, "auth"), "--resync-period=1h")
+	natsenv.Run(&w.Fixture, auth, w.Namespace, w.tenant.Namespace)
 	w.Create("NatsOperator", "demo", "systemAccountRef: {name: sys}")
 	w.Create("NatsSystemAccount", "sys", "operatorRef: {name: demo}")
 	w.Create("NatsOperatorTrust", "demo", "operatorRef: {name: demo}")
@@ -212,8 +208,7 @@ func (w *world) startExternalGarage() {
 	w.Must(err)
 
 	w.CreateSecret("token", map[string]string{"admin-token": realgarage.Token})
-	garageenv.Run(w.TB, w.ChartUser("holdfast-garage", ""),
-		garageenv.Operator{Clusters: &garagecontroller.Reconciler{}, DriftPeriod: time.Hour}, w.Namespace, w.tenant.Namespace)
+	garageenv.Run(&w.Fixture, garageenv.NewProgram(w.TB), w.Namespace, w.tenant.Namespace)
 	w.deploy(declare("GarageCluster", "garage", "webApi: {enabled: false}",
 		fmt.Sprintf("connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}", server.Admin)))
 }

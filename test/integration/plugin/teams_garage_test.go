@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/access"
 	"github.com/holdfast-dev/holdfast/internal/cli/usage"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
-	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -42,8 +41,7 @@ func startGarageTeams(t *testing.T) *garageTeams {
 		teams:   []*env.Fixture{f.In(f.Env.Namespace(t)), f.In(f.Env.Namespace(t))},
 		cluster: "clusterRef: {name: garage, namespace: " + f.Namespace + "}",
 	}
-	garageenv.Run(t, f.Env.Config, garageenv.Operator{Clusters: &garagecontroller.Reconciler{}, DriftPeriod: time.Hour},
-		f.Namespace, g.teams[0].Namespace, g.teams[1].Namespace)
+	garageenv.Run(&f.Fixture, garageenv.NewProgram(t), f.Namespace, g.teams[0].Namespace, g.teams[1].Namespace)
 	f.CreateSecret("token", map[string]string{"admin-token": realgarage.Token})
 	f.Create("GarageCluster", "garage",
 		fmt.Sprintf("connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}", g.server.Admin))

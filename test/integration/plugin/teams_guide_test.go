@@ -22,9 +22,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
-	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
-	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
-	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
@@ -56,9 +53,7 @@ type teamsGuide struct {
 
 func TestTeamsGuideWithJWTAccounts(t *testing.T) {
 	g := startTeamsGuide(t, "static account")
-	natsenv.RunAuth(t, g.ChartUser("holdfast-nats", "auth"), authcontroller.Options{
-		ResyncPeriod: time.Hour, RetryPeriod: time.Second, PollPeriod: time.Second, ServerGrace: time.Minute,
-	})
+	natsenv.Run(&g.Fixture, natsenv.NewAuth(&g.Fixture, "--resync-period=1h"))
 	g.Create("NatsOperator", "demo", "systemAccountRef: {name: sys}, systemConnectionRef: {name: system}")
 	g.Create("NatsSystemAccount", "sys", "operatorRef: {name: demo}")
 	g.Create("NatsOperatorTrust", "demo", "operatorRef: {name: demo}")
@@ -99,8 +94,7 @@ func startTeamsGuide(t *testing.T, skipped string) *teamsGuide {
 	f.Must(err)
 	g.unread = regexp.MustCompile("(?m)^#+ ").Split(strings.ReplaceAll(string(page), "platform", f.Namespace), -1)
 
-	garageenv.Run(t, f.ChartUser("holdfast-garage", ""),
-		garageenv.Operator{Clusters: &garagecontroller.Reconciler{}, DriftPeriod: time.Hour})
+	garageenv.Run(&f.Fixture, garageenv.NewProgram(t))
 	f.CreateSecret("token", map[string]string{"admin-token": realgarage.Token})
 	f.Create("GarageCluster", "garage", fmt.Sprintf(
 		"connectTo: {adminApiEndpoint: %q, s3Endpoint: %q, adminTokenSecretRef: {name: token}}", g.garage.Admin, g.garage.S3))
@@ -117,9 +111,9 @@ func (g *teamsGuide) Dial(network, _ string) (net.Conn, error) {
 
 // expectPageWorks runs the page, and checks with real clients what each part promises. login returns the team's login.
 func (g *teamsGuide) expectPageWorks(login func() nats.Option) {
-	natsenv.RunJetStream(g.TB, g.ChartUser("holdfast-nats", "jetstream"), &jetstreamcontroller.Controller{
-		ResyncPeriod: time.Hour, Dialer: func(string) nats.CustomDialer { return g },
-	})
+	streams := natsenv.NewJetStream(&g.Fixture)
+	streams.JetStream.Dialer = func(string) nats.CustomDialer { return g }
+	natsenv.Run(&g.Fixture, streams)
 
 	g.runUntil("Check a team's access and usage")
 	secret := env.Get(g.team, "app", &corev1.Secret{}).Data

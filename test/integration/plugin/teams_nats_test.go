@@ -18,8 +18,6 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
 	"github.com/holdfast-dev/holdfast/internal/cli/access"
-	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
-	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -54,7 +52,7 @@ func (n *natsTeams) declareStreams(credentials string) (requests map[string]int)
 	var err error
 	n.admin, err = jetstream.New(n.connect("admin"), jetstream.WithDefaultTimeout(time.Minute))
 	n.Must(err)
-	stop := natsenv.RunJetStream(n.TB, n.Env.Config, &jetstreamcontroller.Controller{ResyncPeriod: time.Hour}, n.Namespace)
+	stop := natsenv.Run(&n.Fixture, natsenv.NewJetStream(&n.Fixture), n.Namespace)
 
 	const connection = "connectionRef: {name: shop}"
 	n.Create("NatsConnection", "shop", "servers: ["+n.url()+"]", credentials)
@@ -84,7 +82,7 @@ func (n *natsTeams) declareStreams(credentials string) (requests map[string]int)
 	requests = n.countRequests(natsRefs...)
 
 	address(n.url())
-	stop = natsenv.RunJetStream(n.TB, n.Env.Config, &jetstreamcontroller.Controller{ResyncPeriod: time.Hour}, n.Namespace)
+	stop = natsenv.Run(&n.Fixture, natsenv.NewJetStream(&n.Fixture), n.Namespace)
 	for i := range 5 {
 		n.Create("NatsStream", fmt.Sprint("more-", i), connection)
 		n.Await("NatsStream", fmt.Sprint("more-", i), "Ready", "Synced")
@@ -197,10 +195,8 @@ func TestAccessAndUsageOfJWTAccounts(t *testing.T) {
 		f.Eventually(f.Exists).WithArguments("Secret", user+"-creds").Should(gomega.BeTrue())
 		return nats.UserCredentialBytes(env.Get(f, user+"-creds", &corev1.Secret{}).Data["user.creds"])
 	}}
-	natsenv.RunAuth(t, f.Env.Config, authcontroller.Options{
-		SystemConnection: f.Key("auth-controller"),
-		ResyncPeriod:     time.Hour, RetryPeriod: time.Second, PollPeriod: time.Second, ServerGrace: time.Minute,
-	}, f.Namespace, team.Namespace)
+	auth := natsenv.NewAuth(&f.Fixture, natsenv.SystemConnection(&f.Fixture, "auth-controller"), "--resync-period=1h")
+	natsenv.Run(&f.Fixture, auth, f.Namespace, team.Namespace)
 
 	const operator = "operatorRef: {name: demo}"
 	f.Create("NatsOperator", "demo", "systemAccountRef: {name: sys}")

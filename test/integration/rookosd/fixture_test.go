@@ -15,7 +15,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -35,6 +34,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/cephfake"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/rookfixture"
 )
 
@@ -90,8 +90,7 @@ func install(t *testing.T, e *env.Env) {
 	g := env.NewGomega(t, 2*time.Minute)
 
 	g.Expect(e.Client.Create(t.Context(), rookfixture.CRD())).To(gomega.Succeed())
-	namespaced, clusterWide := env.ShippedRules(t, "holdfast-rook")
-	shipped = e.UserWithRole(t, &rbacv1.ClusterRole{Rules: slices.Concat(namespaced, clusterWide)})
+	shipped = e.ControllerUser(t, env.Release{Chart: "holdfast-rook"})
 	c, err := client.New(shipped, client.Options{})
 	g.Expect(err).NotTo(gomega.HaveOccurred())
 
@@ -155,17 +154,36 @@ func (f *fixture) createDeployment(id int, path, mode string) {
 	f.Must(f.Client.Create(f.Context(), osd.Deployment(f.cluster)))
 }
 
-// restart replaces the controller with one that has no memory and no cache.
+// newProgram returns the controller, which runs its commands in the fakes.
+func (f *fixture) newProgram() *controller.Program {
+	program := must.Return(controller.NewProgram([]string{"--agent-image=agent"}))(f)
+	program.OSDs.Exec = f.exec
+	program.OSDs.Clock = f.clock
+	return program
+}
+
+// runProgram lets watches drive the controller, until stop is called or the test ends.
+func (f *fixture) runProgram() (stop func()) {
+	program := f.newProgram()
+	program.ResyncPeriod = 200 * time.Millisecond
+	return env.Run(f.TB, shipped, program, env.Hooks{}, f.name)
+}
+
+// restart replaces the controller that step calls with one that has no memory and no cache.
 func (f *fixture) restart(wrap transport.WrapperFunc) {
 	config := rest.CopyConfig(shipped)
 	config.Wrap(wrap)
-	c, err := client.New(config, client.Options{Mapper: f.Client.RESTMapper()})
+	program := f.newProgram()
+	c, err := client.New(config, client.Options{Scheme: program.Scheme, Mapper: f.Client.RESTMapper()})
 	f.Must(err)
+
 	f.registry = prometheus.NewRegistry()
-	f.reconciler = &controller.Reconciler{
-		Client: c, Live: c, Exec: f.exec, Events: events.Recorder{Events: f}, Metrics: metrics.New(f.registry, "rook"),
-		Clock: f.clock, AgentImage: "agent", PollPeriod: 10 * time.Second,
-	}
+	f.reconciler = program.OSDs
+	f.reconciler.Client = c
+	f.reconciler.Live = c
+	f.reconciler.Events = events.Recorder{Events: f}
+	f.reconciler.Metrics = metrics.New(f.registry, "rook")
+	f.reconciler.PollPeriod = program.ResyncPeriod
 }
 
 // Eventf implements events.EventRecorder.

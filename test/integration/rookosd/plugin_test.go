@@ -9,12 +9,8 @@ import (
 
 	"github.com/onsi/gomega"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
-	ctrlcontroller "sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/internal/cli"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/internal/rook/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -22,17 +18,7 @@ import (
 func TestPluginReplacesAnOSD(t *testing.T) {
 	tier.FullOnly(t)
 	f := newFixture(t)
-	options := manager.Options{
-		FieldOwner: controller.Owner, Cached: controller.Cached(), WatchNamespaces: []string{f.name},
-	}
-
-	env.Run(t, shipped, options, func(mgr ctrlmanager.Manager, o ctrlcontroller.Options) error {
-		r := f.reconciler
-		r.Client = mgr.GetClient()
-		r.Events.Events = mgr.GetEventRecorder("test")
-		r.PollPeriod = 200 * time.Millisecond
-		return r.Setup(mgr, o, options.WatchNamespaces)
-	})
+	f.runProgram()
 
 	kubeconfig := env.Kubeconfig(t, env.Start(t).Config, f.name)
 	expect := func(line, input string, want int, pattern string) {

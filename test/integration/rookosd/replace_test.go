@@ -15,11 +15,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	ctrlcontroller "sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/controller"
@@ -84,17 +81,7 @@ func TestJobsThatAdmissionChangesAreCreatedOnce(t *testing.T) {
 
 func TestWatchesDriveAReplacement(t *testing.T) {
 	f := newFixture(t)
-	options := manager.Options{
-		FieldOwner: controller.Owner, Cached: controller.Cached(), WatchNamespaces: []string{f.name},
-	}
-
-	stop := env.Run(t, shipped, options, func(mgr ctrlmanager.Manager, o ctrlcontroller.Options) error {
-		r := f.reconciler
-		r.Client = mgr.GetClient()
-		r.Events.Events = mgr.GetEventRecorder("test")
-		r.PollPeriod = 200 * time.Millisecond
-		return r.Setup(mgr, o, options.WatchNamespaces)
-	})
+	stop := f.runProgram()
 
 	eventually := func(reached func() bool) {
 		f.Eventually(func() bool {

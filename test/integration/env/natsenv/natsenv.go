@@ -1,26 +1,18 @@
-// Package natsenv starts NATS servers and the auth and JetStream controllers. It is separate from env so that the
+// Package natsenv starts NATS servers and the three NATS controllers. It is separate from env so that the
 // tests of other systems do not compile them.
 package natsenv
 
 import (
-	"testing"
+	"time"
 
-	"github.com/go-logr/logr"
-	"github.com/prometheus/client_golang/prometheus"
-	"k8s.io/client-go/rest"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-
-	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
-	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
+	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
 	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
@@ -55,36 +47,43 @@ func StartTrusting(f *env.Fixture, name string, servers ...*realnats.Server) {
 	}
 }
 
-// RunAuth runs the auth controller until stop is called or the test ends. By default it watches all namespaces.
-func RunAuth(tb testing.TB, user *rest.Config, o authcontroller.Options, namespaces ...string) (stop func()) {
-	tb.Helper()
-	if o.Registry == nil {
-		o.Registry = prometheus.NewRegistry()
-	}
-	options := manager.Options{
-		FieldOwner: authcontroller.Owner, Cached: authcontroller.Cached(), WatchNamespaces: namespaces,
-		AccessProbe: authv1beta1.GroupVersion.WithResource("natsusers").GroupResource(),
-	}
-	return env.Run(tb, user, options, func(mgr ctrlmanager.Manager, workers controller.Options) error {
-		workers.LogConstructor = func(*reconcile.Request) logr.Logger { return o.Log }
-		return authcontroller.Setup(tb.Context(), mgr, workers, o)
-	})
+// NewCluster returns nats-cluster-controller, installed in the fixture's namespace, with the given flags.
+func NewCluster(f *env.Fixture, flags ...string) *clustercontroller.Program {
+	f.Helper()
+	program := must.Return(clustercontroller.NewProgram(flags))(f)
+	program.Clusters.Namespace = f.Namespace
+	f.Cleanup(program.Close)
+	return program
 }
 
-// RunJetStream is like RunAuth for the JetStream controller. It sets the metrics and the default transport.
-func RunJetStream(
-	tb testing.TB, user *rest.Config, c *jetstreamcontroller.Controller, namespaces ...string,
-) (stop func()) {
-	tb.Helper()
-	registry := prometheus.NewRegistry()
-	options := jetstreamcontroller.ManagerOptions()
-	options.WatchNamespaces = namespaces
-	c.Registry = registry
-	c.Metrics = metrics.New(registry, "nats_operator")
-	if c.Transport == nil {
-		c.Transport = jswire.Over
-	}
-	return env.Run(tb, user, options, func(mgr ctrlmanager.Manager, workers controller.Options) error {
-		return c.Setup(tb.Context(), mgr, workers)
-	})
+// NewAuth is like NewCluster for nats-auth-controller. It polls and retries every second.
+func NewAuth(f *env.Fixture, flags ...string) *authcontroller.Program {
+	f.Helper()
+	program := must.Return(authcontroller.NewProgram(flags))(f)
+	program.Auth.Namespace = f.Namespace
+	program.Auth.RetryPeriod = time.Second
+	program.Auth.PollPeriod = time.Second
+	return program
+}
+
+// NewJetStream is like NewCluster for nats-jetstream-controller.
+func NewJetStream(f *env.Fixture, flags ...string) *jetstreamcontroller.Program {
+	f.Helper()
+	flags = append([]string{"--move-lease-namespace=" + f.Namespace}, flags...)
+	return must.Return(jetstreamcontroller.NewProgram(flags))(f)
+}
+
+// SystemConnection returns the flag that names the auth controller's NatsConnection in the fixture's namespace.
+func SystemConnection(f *env.Fixture, name string) string {
+	return "--system-connection=" + f.Key(name).String()
+}
+
+// Run runs one of the three controllers under its chart's role, until stop is called or the test ends. By default it
+// watches all namespaces.
+func Run(f *env.Fixture, program manager.Program, namespaces ...string) (stop func()) {
+	f.Helper()
+	controller := map[string]string{
+		clustercontroller.Owner: "cluster", authcontroller.Owner: "auth", jetstreamcontroller.Owner: "jetstream",
+	}[program.ManagerOptions().FieldOwner]
+	return env.Run(f.TB, f.ChartUser("holdfast-nats", controller), program, env.Hooks{}, namespaces...)
 }

@@ -4,7 +4,6 @@ package controller
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"k8s.io/utils/clock"
 	"k8s.io/utils/keymutex"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
-	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
@@ -44,23 +42,6 @@ const Owner = managed.FieldManager
 
 // index is the cache index of the keys that indexKeys returns.
 const index = "lookup"
-
-// defaultResyncPeriod is the default interval between drift checks.
-const defaultResyncPeriod = 10 * time.Minute
-
-// ManagerOptions returns the manager settings that the controller needs, and its default resync period.
-func ManagerOptions() manager.Options {
-	cached := map[client.Object]cache.ByObject{&natsv1beta1.NatsConnection{}: {}, &natsv1beta1.NatsReferenceGrant{}: {}}
-	for _, k := range slices.Concat(managed.Kinds, mover.Kinds) {
-		cached[k.NewObject()] = cache.ByObject{Transform: managed.TrimManagedFields}
-	}
-	return manager.Options{
-		FieldOwner:   Owner,
-		Cached:       cached,
-		ResyncPeriod: defaultResyncPeriod,
-		AccessProbe:  v1beta1.GroupVersion.WithResource("natsstreams").GroupResource(),
-	}
-}
 
 // Controller contains what the reconcilers share. All exported fields are required.
 type Controller struct {
