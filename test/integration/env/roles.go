@@ -98,7 +98,7 @@ func (r Release) renderRoles(tb testing.TB) []rbacv1.Role {
 func (r Release) render(tb testing.TB) []byte {
 	tb.Helper()
 	// Without policies, a chart leaves out the role that only a policy confines.
-	values := []string{"crds.install=false", "policies.install=false"}
+	values := []string{"crds.install=false", "policies.install=false", "auth.enabled=true"}
 	for _, image := range []string{"controller", "agent", "cluster", "auth", "jetstream"} {
 		values = append(values, image+".image.repository=unused")
 	}
