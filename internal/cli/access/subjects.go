@@ -35,8 +35,8 @@ func (f filter) within(patterns ...string) []string {
 	var parts []string
 	for _, pattern := range patterns {
 		for _, allowed := range f.allow {
-			if wildcard.Overlap(pattern, allowed) {
-				parts = append(parts, intersect(pattern, allowed))
+			if part, overlaps := wildcard.Intersect(pattern, allowed); overlaps {
+				parts = append(parts, part)
 			}
 		}
 	}
@@ -89,23 +89,4 @@ func (f filter) leavesAny(pattern string) bool {
 		}
 	}
 	return false
-}
-
-// intersect returns the pattern of the subjects that match both a and b, which must overlap.
-func intersect(a, b string) string {
-	first, restA, goesOn := strings.Cut(a, ".")
-	second, restB, _ := strings.Cut(b, ".")
-	switch first {
-	case ">":
-		return b
-	case "*":
-		first = second
-	}
-	if second == ">" {
-		return a
-	}
-	if !goesOn {
-		return first
-	}
-	return first + "." + intersect(restA, restB)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 )
 
 // An address is one way for clients to reach a listener.
@@ -25,27 +26,41 @@ type address struct {
 	// portName is the name under which other objects can refer to a port of a Service.
 	portName string
 	// A client must pass both the NetworkPolicy and the source ranges of a load balancer.
-	policy, ranges filter
+	policy filter
+	ranges []string
 	// isLocal is true for a node port that answers only on the Nodes that run a Pod of the Service.
 	isLocal bool
 	// balancer has the settings from which a provider chooses the address of a load balancer.
 	balancer string
 }
 
-// A filter limits the clients of an address. The zero value admits all.
+// A filter has the peers that a NetworkPolicy admits to an address. The zero value admits all.
 type filter struct {
-	isActive bool
-	admitted []string
+	namespace string
+	peers     []reach.Peer
+	// isClosed is true if no rule has the port.
+	isClosed bool
 }
 
-// describeNarrowing returns which clients the next filter can lock out, if any.
-func (f filter) describeNarrowing(next filter) []string {
-	dropped := lists.Filter(f.admitted, func(peer string) bool { return !slices.Contains(next.admitted, peer) })
+// lostBy returns the clients that the next filter locks out.
+func (f filter) lostBy(next filter) []string {
 	switch {
-	case next.isActive && !f.isActive:
+	case f.isClosed:
+		return nil
+	case next.isClosed:
+		return []string{reach.Others}
+	}
+	_, lost := reach.Peers(f.peers, next.peers, next.namespace)
+	return lost
+}
+
+// describeNarrowing describes the clients that package reach has found to be lost, if any.
+func describeNarrowing(lost []string) []string {
+	switch {
+	case slices.Contains(lost, reach.Others):
 		return []string{"will admit only the clients that the spec lists"}
-	case next.isActive && len(dropped) > 0:
-		return []string{"the list of admitted clients will lose " + strings.Join(dropped, ", ")}
+	case len(lost) > 0:
+		return []string{"the list of admitted clients will lose " + strings.Join(lost, ", ")}
 	}
 	return nil
 }
@@ -142,5 +157,6 @@ func describeChanges(old, next address) (changes []string) {
 	if old.balancer != next.balancer {
 		changes = append(changes, "can change with the annotations or the requested IP, depending on the provider")
 	}
-	return slices.Concat(changes, old.policy.describeNarrowing(next.policy), old.ranges.describeNarrowing(next.ranges))
+	_, lostRanges := reach.Ranges(old.ranges, next.ranges)
+	return slices.Concat(changes, describeNarrowing(old.policy.lostBy(next.policy)), describeNarrowing(lostRanges))
 }

@@ -2,7 +2,6 @@ package addresses
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"path"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 )
 
 // annotationHostname has the comma-separated names that external-dns publishes for a Service.
@@ -70,21 +70,8 @@ func admittedBy(policy *networkingv1.NetworkPolicy, port corev1.ServicePort) fil
 		return filter{}
 	}
 
-	var peers []string
-	isTarget := func(p networkingv1.NetworkPolicyPort) bool { return ptr.Equal(p.Port, &port.TargetPort) }
-	for _, rule := range policy.Spec.Ingress {
-		if !slices.ContainsFunc(rule.Ports, isTarget) {
-			continue
-		}
-		if len(rule.From) == 0 {
-			return filter{}
-		}
-		for _, peer := range rule.From {
-			encoded, _ := json.Marshal(peer) // an API type always encodes
-			peers = append(peers, string(encoded))
-		}
-	}
-	return filter{isActive: true, admitted: peers}
+	peers, isOpen := reach.PeersOf(policy.Spec.Ingress, networkingv1.NetworkPolicyPort{Port: &port.TargetPort})
+	return filter{namespace: policy.Namespace, peers: peers, isClosed: !isOpen}
 }
 
 // secondFamily returns the second cluster IP of a dual-stack Service. The first one cannot change.
@@ -121,8 +108,7 @@ func external(base address, service *corev1.Service, existing corev1.Service, po
 		return slices.Concat(node.at(published...), node.at("NODE"))
 	}
 
-	ranges := service.Spec.LoadBalancerSourceRanges
-	base.ranges = filter{isActive: len(ranges) > 0, admitted: ranges}
+	base.ranges = service.Spec.LoadBalancerSourceRanges
 	settings := maps.Clone(service.Annotations)
 	delete(settings, annotationHostname)
 	assigned := base

@@ -27,14 +27,32 @@ func Covers[S ~string](pattern, subject S) bool {
 
 // Overlap reports whether some subject matches both a and b.
 func Overlap[S ~string](a, b S) bool {
+	_, overlaps := Intersect(a, b)
+	return overlaps
+}
+
+// Intersect returns the pattern of the subjects that match both a and b, and whether there are any.
+func Intersect[S ~string](a, b S) (both S, overlaps bool) {
 	first, restA, goesOnA := strings.Cut(string(a), ".")
 	second, restB, goesOnB := strings.Cut(string(b), ".")
-	tokensOverlap := first == second || first == "*" || second == "*"
 	switch {
-	case first == ">" || second == ">":
-		return true
-	case !tokensOverlap || goesOnA != goesOnB:
-		return false
+	case first == ">":
+		return b, true
+	case second == ">":
+		return a, true
+	case first == "*":
+		first = second
 	}
-	return !goesOnA || Overlap(restA, restB)
+
+	if goesOnA != goesOnB || (second != first && second != "*") {
+		return "", false
+	}
+	if !goesOnA {
+		return S(first), true
+	}
+	rest, overlaps := Intersect(restA, restB)
+	if !overlaps {
+		return "", false
+	}
+	return S(first + "." + rest), true
 }

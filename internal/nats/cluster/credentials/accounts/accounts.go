@@ -166,7 +166,9 @@ func update(
 	if inUse {
 		result.Retained, result.Retention = retain(snap, live.Data[keyJetStream])
 	}
-	if renamesAny(live.Data[keyApplied], f.spec.StaticAuth, result.Retained) {
+	var applied v1beta1.StaticAuth
+	_ = json.Unmarshal(live.Data[keyApplied], &applied) // empty if the Secret is new
+	if strandsLogins(&applied, f.spec.StaticAuth, result.Retained) {
 		// Its clients would go on in an empty account, and create their streams a second time.
 		stranded := CheckStranded(snap, render.JetStreamAccounts(f.spec))
 		return Revoke(ctx, env, snap), step.Block(step.First(stranded, result.Retention))

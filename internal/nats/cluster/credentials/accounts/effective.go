@@ -21,8 +21,8 @@ func InEffect(cluster *v1beta1.NatsCluster, secret *corev1.Secret) *v1beta1.Stat
 	if err := json.Unmarshal(secret.Data[keyApplied], &applied); err != nil || applied == nil {
 		return nil
 	}
-	if cluster.Spec.StaticAuth != nil && cluster.Status.ObservedGeneration == cluster.Generation {
-		applied = restriction{spec: cluster.Spec}.apply(applied)
+	if cluster.Status.ObservedGeneration == cluster.Generation {
+		applied = Intersect(applied, cluster.Spec)
 	}
 
 	isOmitted := func(user v1beta1.StaticUser) bool {

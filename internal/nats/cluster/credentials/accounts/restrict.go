@@ -23,22 +23,57 @@ type restriction struct {
 	mapped [][]v1beta1.ConnectionType
 }
 
+// Intersect returns the logins, permissions and imports that both the running spec.staticAuth and the spec grant, which
+// is what clients get while the spec is blocked. Removing spec.staticAuth removes none.
+func Intersect(running *v1beta1.StaticAuth, spec v1beta1.NatsClusterSpec) *v1beta1.StaticAuth {
+	if running == nil || spec.StaticAuth == nil {
+		return running.DeepCopy()
+	}
+	return restriction{spec: spec}.apply(running)
+}
+
+// Reduced names the logins and imports of running that are missing or allow less in its result of Intersect.
+func Reduced(running, both *v1beta1.StaticAuth) (names []string) {
+	if running.TokenSecretRef.Name != "" && both.TokenSecretRef.Name == "" {
+		names = append(names, "the token")
+	}
+	if running.AuthCallout.User != both.AuthCallout.User {
+		names = append(names, "the auth callout")
+	}
+
+	kept := usersByName(both)
+	for _, user := range render.StaticUsers(running) {
+		next, stays := kept[user.Name]
+		if !stays {
+			names = append(names, "user "+user.Name)
+		} else if len(typesOf(next)) < len(typesOf(user)) ||
+			!equality.Semantic.DeepEqual(PermissionsOf(user), PermissionsOf(next)) {
+			names = append(names, "permissions of user "+user.Name)
+		}
+	}
+
+	for i, account := range running.Accounts {
+		if !equality.Semantic.DeepEqual(account.Imports, both.Accounts[i].Imports) {
+			names = append(names, "imports of account "+string(account.Name))
+		}
+	}
+	return names
+}
+
 // apply returns applied with only the access that the blocked spec also grants, and with that spec's logins.
 func (r restriction) apply(applied *v1beta1.StaticAuth) *v1beta1.StaticAuth {
-	wanted := renamesOf(applied, r.spec.StaticAuth).undo(r.spec.StaticAuth)
-	accounts := indexAccounts(wanted)
+	wanted := r.spec.StaticAuth
+	accounts := indexAccounts(withOldNames(applied, wanted))
 	out := applied.DeepCopy()
 	if out.TokenSecretRef.Name != "" {
 		out.TokenSecretRef = wanted.TokenSecretRef
 	}
 
-	system := render.StaticSystemAccount(v1beta1.NatsClusterSpec{StaticAuth: applied})
-	out.Users = r.keepUsers(out, out.Users, wanted.Users)
+	out.Users = r.keepUsers(applied, v1beta1.StaticAccount{Name: render.GlobalAccount, Users: out.Users})
 	for i := range out.Accounts {
 		account := &out.Accounts[i]
-		next, stays := accounts[account.Name]
-		account.Users = r.keepUsers(out, account.Users, next.Users)
-		if !stays && len(account.Users) == 0 && string(account.Name) != system {
+		account.Users = r.keepUsers(applied, *account)
+		if _, stays := accounts[account.Name]; !stays && len(account.Users) == 0 && account.Name != systemOf(applied) {
 			account.MaxConnections = noConnections
 		}
 	}
@@ -58,22 +93,26 @@ func indexAccounts(auth *v1beta1.StaticAuth) byName {
 	return all
 }
 
-// keepUsers returns the users of one account of applied that are also among the wanted users of that account.
-func (r restriction) keepUsers(applied *v1beta1.StaticAuth, users, wanted []v1beta1.StaticUser) []v1beta1.StaticUser {
+// keepUsers returns the users of one account of applied that the blocked spec still has. One that it moves to another
+// account stays with its data, unless its login changes too, or it leaves the system account.
+func (r restriction) keepUsers(applied *v1beta1.StaticAuth, account v1beta1.StaticAccount) []v1beta1.StaticUser {
+	everyone := render.StaticUsers(r.spec.StaticAuth)
+	wanted := lists.FirstOrZero(withGlobal(r.spec.StaticAuth), func(other v1beta1.StaticAccount) bool {
+		return other.Name == account.Name
+	})
+
 	var kept []v1beta1.StaticUser
-	for _, user := range users {
-		candidates := wanted
-		if user.Name == applied.AuthCallout.User && r.spec.StaticAuth.AuthCallout.User != "" {
-			candidates = render.StaticUsers(r.spec.StaticAuth) // the service cannot change its account until a restart
-		}
-		i := slices.IndexFunc(candidates, func(u v1beta1.StaticUser) bool { return u.Name == user.Name })
-		if i < 0 {
-			continue
+	for _, user := range account.Users {
+		isUser := func(other v1beta1.StaticUser) bool { return other.Name == user.Name }
+		next, stays := lists.Lookup(wanted.Users, isUser)
+		if !stays {
+			next = lists.FirstOrZero(everyone, isUser)
+			isService := next.Name != "" && next.Name == applied.AuthCallout.User && r.spec.StaticAuth.AuthCallout.User != ""
+			stays = isService || (hasSameLogin(user, next) && account.Name != systemOf(applied))
 		}
 
-		next := candidates[i]
 		types := lists.Filter(typesOf(user), func(t v1beta1.ConnectionType) bool { return slices.Contains(typesOf(next), t) })
-		if len(types) == 0 || r.collides(applied, next) {
+		if !stays || len(types) == 0 || r.collides(applied, next) {
 			continue
 		}
 
@@ -128,6 +167,12 @@ func intersectPermissions(old, wanted *v1beta1.Permissions) *v1beta1.Permissions
 
 	before := effectiveAccess(ptr.Deref(old, v1beta1.Permissions{}))
 	after := effectiveAccess(*wanted)
+	if _, err := subjectsOf(*wanted); err != nil { // an invalid value removes nothing, so only the denials count
+		after = jwt.Permissions{Pub: listed(wanted.Publish), Sub: listed(wanted.Subscribe), Resp: before.Resp}
+		after.Pub.Allow = nil
+		after.Sub.Allow = nil
+	}
+
 	both := &v1beta1.Permissions{
 		Publish:   specOfPermission(claims.Intersect(before.Pub, after.Pub)),
 		Subscribe: specOfPermission(claims.Intersect(before.Sub, after.Sub)),

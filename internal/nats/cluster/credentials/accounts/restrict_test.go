@@ -46,13 +46,26 @@ func TestRestriction(t *testing.T) {
 		"user moved": {
 			applied: global(byPassword + "," + byCertificate),
 			blocked: global(byCertificate) + ", " + inA(byPassword),
-			want:    global(byCertificate),
+			want:    global(byPassword + "," + byCertificate),
+		},
+		"user moved, with another password": {
+			applied: global(byPassword), blocked: inA(`{name: u, passwordSecretRef: {name: other, key: u}}`), want: "",
+		},
+		"account renamed, and a user added": {
+			applied: inA(byPassword),
+			blocked: `accounts: [{name: B, users: [` + byPassword + "," + byCertificate + `]}]`,
+			want:    inA(byPassword),
+		},
+		"invalid permissions": {
+			applied: with(`permissions: {publish: {allow: [a, b]}}`),
+			blocked: with(`permissions: {publish: {allow: [a], deny: [c]}, jetstream: {inboxPrefix: $JS}}`),
+			want:    with(`permissions: {publish: {allow: [a, b], deny: [c]}, subscribe: {}}`),
 		},
 		"user moved to an existing account": {
-			applied: global(byPassword) + ", " + inA(""), blocked: inA(byPassword), want: inA(""),
+			applied: global(byPassword) + ", " + inA(""), blocked: inA(byPassword), want: global(byPassword) + ", " + inA(""),
 		},
 		"one user of a removed account moved": {
-			applied: global(byPassword + "," + byCertificate), blocked: inA(byPassword), want: "",
+			applied: global(byPassword + "," + byCertificate), blocked: inA(byPassword), want: global(byPassword),
 		},
 		"user leaves the system account": {applied: onlySystem, blocked: inA(byPassword), want: `accounts: [{name: $SYS}]`},
 		"first account":                  {applied: global(byPassword), blocked: inA(byPassword), want: global(byPassword)},

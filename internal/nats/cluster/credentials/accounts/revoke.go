@@ -81,7 +81,7 @@ func (r *Result) writeRestricted(
 	}
 
 	running, _ := runningRevisions(snap)
-	r.Problem = renamesOf(applied, wanted).refuseNewLogins(f, record, append(running, r.Revision))
+	r.Problem = f.refuseNewLogins(wanted, record, append(running, r.Revision))
 	f.applied = applied
 	return r.write(ctx, env, snap, f, live)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
 )
 
 // Restrict returns the claims without the exports, role permissions and connections that the spec no longer allows. The
@@ -45,25 +46,43 @@ func lowerLimit(a, b int64) int64 {
 	return min(a, b)
 }
 
-// keepExports returns the previous exports that a wanted one includes. They become private if that one is.
+// keepExports returns the parts of the previous exports that are also wanted. They become private if the wanted one is.
 func keepExports(previous jwt.Exports, wanted []*jwt.Export) (kept jwt.Exports) {
 	for _, export := range previous {
-		next, found := lists.Lookup(wanted, func(other *jwt.Export) bool {
-			return other.Type == export.Type && covers(string(other.Subject), string(export.Subject))
-		})
-		if found {
-			updated := *export
-			updated.TokenReq = export.TokenReq || next.TokenReq
-			kept.Add(&updated)
+		for _, next := range wanted {
+			subject, overlaps := wildcard.Intersect(export.Subject, next.Subject)
+			if !overlaps || next.Type != export.Type || !isSubject(subject) {
+				continue
+			}
+
+			part := *export
+			part.Subject = subject
+			part.TokenReq = export.TokenReq || next.TokenReq
+
+			// These settings refer to the wildcards of the whole subject.
+			isDivisible := subject == export.Subject || (export.AccountTokenPosition == 0 && export.Latency == nil)
+			isRepeated := slices.ContainsFunc(kept, func(other *jwt.Export) bool {
+				return other.Type == part.Type && (subject.IsContainedIn(other.Subject) || other.Subject.IsContainedIn(subject))
+			})
+			if isDivisible && !isRepeated {
+				kept.Add(&part)
+			}
 		}
 	}
 	return kept
 }
 
+func isSubject(subject jwt.Subject) bool {
+	var results jwt.ValidationResults
+	subject.Validate(&results)
+	return results.IsEmpty()
+}
+
 // narrowRole returns what both the old permissions of a role and its spec allow.
 func narrowRole(old jwt.UserPermissionLimits, spec v1beta1.Role, deny bool) jwt.UserPermissionLimits {
-	var wanted jwt.UserClaims
-	_ = setAccess(&wanted, spec.Permissions, spec.ConnectionTypes) // invalid permissions deny everything
+	wanted := ValidPermissions(spec.Permissions)
+	wanted.Pub = validPart(wanted.Pub, hasKnownTemplates)
+	wanted.Sub = validPart(wanted.Sub, hasKnownTemplates)
 
 	both := old
 	both.Pub = Intersect(old.Pub, wanted.Pub)
@@ -77,7 +96,7 @@ func narrowRole(old jwt.UserPermissionLimits, spec v1beta1.Role, deny bool) jwt.
 		}
 	}
 
-	types := wanted.AllowedConnectionTypes
+	types := jwt.StringList(lists.Map(spec.ConnectionTypes, func(t v1beta1.ConnectionType) string { return string(t) }))
 	if len(types) > 0 && len(old.AllowedConnectionTypes) > 0 {
 		types = lists.Filter(old.AllowedConnectionTypes, types.Contains)
 		if len(types) == 0 { // an empty list would allow all

@@ -37,8 +37,21 @@ func TestNarrowRole(t *testing.T) {
 			wanted: v1beta1.SubjectPermission{Allow: list{"b"}},
 			want:   denyAll(),
 		},
-		"unknown template": {wanted: v1beta1.SubjectPermission{Deny: list{"{{typo()}}"}}, want: denyAll()},
-		"no room":          {wanted: v1beta1.SubjectPermission{Deny: list{"a"}}, deny: true, want: denyAll()},
+		"overlapping patterns": {
+			old:    jwt.Permission{Allow: list{"a.*"}},
+			wanted: v1beta1.SubjectPermission{Allow: list{"*.b"}},
+			want:   jwt.Permission{Allow: list{"a.b"}},
+		},
+		"unknown template": {
+			wanted: v1beta1.SubjectPermission{Deny: list{"{{typo()}}", "a"}},
+			want:   jwt.Permission{Deny: list{"a"}},
+		},
+		"invalid subject": {
+			old:    jwt.Permission{Allow: list{"a", "b.c"}},
+			wanted: v1beta1.SubjectPermission{Allow: list{"a", "b c"}},
+			want:   jwt.Permission{Allow: list{"a", "b.c"}},
+		},
+		"no room": {wanted: v1beta1.SubjectPermission{Deny: list{"a"}}, deny: true, want: denyAll()},
 	} {
 		spec := v1beta1.Role{Permissions: &v1beta1.Permissions{Publish: &c.wanted}}
 		old := jwt.UserPermissionLimits{Permissions: jwt.Permissions{Pub: c.old}}

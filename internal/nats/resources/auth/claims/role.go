@@ -41,7 +41,7 @@ func buildRoles(specs []v1beta1.Role) (Roles, error) {
 // checkRole returns a problem unless servers can apply the user's permissions as those of a role.
 func checkRole(name v1beta1.RoleName, user *jwt.UserClaims) error {
 	for _, subject := range slices.Concat(user.Pub.Allow, user.Pub.Deny, user.Sub.Allow, user.Sub.Deny) {
-		if strings.Contains(placeholder.ReplaceAllString(subject, "x"), "{{") {
+		if !hasKnownTemplates(subject) {
 			return resource.Stalled(v1beta1.ReasonInvalidJWT, "Role %s has an unknown template in %q.", name, subject).
 				With(wait.EditSpec("Use name(), subject(), account-name(), account-subject() or tag(namespace)"))
 		}
@@ -53,6 +53,10 @@ func checkRole(name v1beta1.RoleName, user *jwt.UserClaims) error {
 			With(wait.EditSpec("Remove the templates or the queue groups from that list"))
 	}
 	return Validate(user)
+}
+
+func hasKnownTemplates(subject string) bool {
+	return !strings.Contains(placeholder.ReplaceAllString(subject, "x"), "{{")
 }
 
 // mixesTemplateAndQueue reports whether servers would take a queue group for an invalid subject. They drop it from an

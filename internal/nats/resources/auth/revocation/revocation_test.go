@@ -181,6 +181,9 @@ func TestDue(t *testing.T) {
 	allow := func(subject string) *v1beta1.Permissions {
 		return &v1beta1.Permissions{Publish: &v1beta1.SubjectPermission{Allow: []string{subject}}}
 	}
+	partlyInvalid := allow("a b")
+	partlyInvalid.Subscribe = &v1beta1.SubjectPermission{Allow: []string{"a"}}
+
 	for name, tc := range map[string]struct {
 		spec             spec
 		status           status
@@ -199,7 +202,8 @@ func TestDue(t *testing.T) {
 		"already revoked":        {status: generated, denied: true, recorded: jwt.RevocationList{key: issued}},
 		"revoked too early":      {status: external, denied: true, recorded: jwt.RevocationList{key: issued - 1}, want: now},
 		"narrowed":               {spec: spec{Permissions: allow("a")}, status: generated, want: now},
-		"narrowed and invalid":   {spec: spec{Permissions: allow("a b")}, status: generated, want: now},
+		"narrowed and invalid":   {spec: spec{Permissions: partlyInvalid}, status: generated, want: now},
+		"only invalid":           {spec: spec{Permissions: allow("a b")}, status: generated},
 		"external, narrowed":     {spec: spec{PublicKey: key, Permissions: allow("a")}, status: external, want: issued},
 		"JWT not recorded yet":   {spec: spec{Permissions: allow("a")}, status: status{PublicKey: key}},
 		"another key":            {spec: spec{PublicKey: other}, status: external, want: now},

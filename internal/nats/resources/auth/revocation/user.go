@@ -63,9 +63,12 @@ func Outdated(
 // CauseNarrowed is the cause of the revocation of a JWT that allows more than the spec.
 const CauseNarrowed = "the spec allows less than the issued JWT, or has another role or lifetime"
 
-// Narrowed reports whether token may allow key something that the spec does not, even if its subjects are invalid.
+// Narrowed reports whether token may allow key something that the spec does not. An invalid subject removes nothing.
 func Narrowed(spec v1beta1.NatsUserSpec, key, token string) bool {
-	wanted, _ := claims.User("", key, "", spec)
+	wanted, err := claims.User("", key, "", spec)
+	if err != nil && wanted != nil && spec.Permissions != nil {
+		wanted.Permissions = claims.ValidPermissions(spec.Permissions)
+	}
 	return wanted != nil && claims.Narrows(token, wanted)
 }
 
