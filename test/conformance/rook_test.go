@@ -29,11 +29,13 @@ func TestRookDesign(t *testing.T) {
 				differs: "The value becomes `rejected: <reason>`",
 			},
 			{
-				name: "an OSD on a PVC, and one that is already destroyed, are rejected",
-				tests: []test{
-					rookDecisions.test("TestRequestRejection"),
-					rookDecisions.test("TestSlotRejection"),
-				},
+				name:  "an OSD on a PVC is rejected",
+				tests: []test{rookDecisions.test("TestRequestRejection")},
+			},
+			{
+				name:    "an OSD that is already destroyed is rejected",
+				tests:   []test{rookOSD.test("TestReplacementContinuesFromAnOSDThatWasDestroyedByHand")},
+				differs: "The replacement continues from the destroyed OSD",
 			},
 			{
 				name:    "a device reference that will not survive the swap is rejected",

@@ -61,8 +61,11 @@ func (h host) wipe(ctx context.Context, args []string) error {
 	device := args[0]
 	uuids := args[1:]
 	disk, found := lists.Lookup(inventory.Disks, func(d disks.Disk) bool { return d.IsNamed(device) })
-	if !found || len(disk.OSDs) == 0 {
-		return fmt.Errorf("%s is not a disk with an OSD, so nothing was wiped", device)
+	if found && len(disk.OSDs) == 0 {
+		return h.wipeUnderVolume(ctx, disk, uuids)
+	}
+	if !found {
+		return errNoOSD(device)
 	}
 
 	lvm := false
@@ -77,6 +80,27 @@ func (h host) wipe(ctx context.Context, args []string) error {
 		if err := h.release(ctx, ReleaseRequest{OSDUUIDs: disk.OSDs, Deactivate: true}); err != nil {
 			return err
 		}
+	}
+	return h.erase(ctx, disk)
+}
+
+func errNoOSD(device string) error {
+	return fmt.Errorf("%s is not a disk with an OSD, so nothing was wiped", device)
+}
+
+// wipeUnderVolume wipes a disk that has lost LVM's label, if the kernel still maps one of the OSDs and nothing else.
+func (h host) wipeUnderVolume(ctx context.Context, disk disks.Disk, uuids []string) error {
+	all, err := h.listDevices(ctx)
+	if err != nil {
+		return err
+	}
+
+	volumes := lists.FirstOrZero(all, func(d blockDevice) bool { return d.KName == disk.Name }).Children
+	if len(volumes) != 1 || !slices.ContainsFunc(uuids, mapping{name: volumes[0].Name}.isDataOf) {
+		return errNoOSD(disk.Path())
+	}
+	if err := h.release(ctx, ReleaseRequest{OSDUUIDs: uuids, Deactivate: true}); err != nil {
+		return err
 	}
 	return h.erase(ctx, disk)
 }

@@ -18,6 +18,9 @@ import (
 // minDiskBytes is the smallest disk that ceph-volume accepts.
 const minDiskBytes = 5 << 30
 
+// maxScans covers a swap, which changes the list of disks twice.
+const maxScans = 3
+
 // unreadable is the value of disks.Disk.Unavailable after an I/O error.
 const unreadable = "it cannot be read"
 
@@ -30,7 +33,7 @@ var (
 
 // A blockDevice is an entry in the output of lsblk.
 type blockDevice struct {
-	KName, Type, Serial, WWN, MountPoint, FSType, Tran string
+	Name, KName, Type, Serial, WWN, MountPoint, FSType, Tran string
 
 	Size, Rota, RO number
 	Children       []blockDevice
@@ -58,13 +61,37 @@ func (h host) listDevices(ctx context.Context) ([]blockDevice, error) {
 	return listing.BlockDevices, err
 }
 
-// scan lists the node's disks, partitions and logical volumes. It only reads.
-func (h host) scan(ctx context.Context) (disks.Inventory, error) {
-	all, err := h.listDevices(ctx)
+// scan lists the node's disks, partitions and logical volumes. It only reads. It starts again if a disk was pulled or
+// inserted meanwhile, because that disk would look unreadable.
+func (h host) scan(ctx context.Context) (inventory disks.Inventory, err error) {
+	after, err := h.listDevices(ctx)
 	if err != nil {
-		return disks.Inventory{}, err
+		return inventory, err
 	}
 
+	for range maxScans {
+		before := after
+		inventory, err = h.describe(ctx, before)
+		if err != nil {
+			return inventory, err
+		}
+
+		after, err = h.listDevices(ctx)
+		if err != nil || slices.Equal(fingerprints(before), fingerprints(after)) {
+			break
+		}
+	}
+	return inventory, err
+}
+
+// fingerprints returns a text for each device that changes when its disk is swapped.
+func fingerprints(devices []blockDevice) []string {
+	devices = lists.Filter(devices, func(d blockDevice) bool { return !virtualDisk.MatchString(d.KName) })
+	return lists.Map(devices, func(d blockDevice) string { return fmt.Sprintln(d.KName, d.Size, d.hardwareID()) })
+}
+
+// describe reads the contents of the listed devices.
+func (h host) describe(ctx context.Context, all []blockDevice) (disks.Inventory, error) {
 	var inventory disks.Inventory
 	for _, device := range lists.Filter(all, h.isDisk) {
 		disk := disks.Disk{
@@ -86,7 +113,7 @@ func (h host) scan(ctx context.Context) (disks.Inventory, error) {
 		inventory.Disks[i].Links = links[disk.Name]
 	}
 
-	err = h.addVolumes(ctx, &inventory)
+	err := h.addVolumes(ctx, &inventory)
 	return inventory, err
 }
 

@@ -66,6 +66,8 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 	case replace.Announce:
 		o.deactivate(ctx, record)
 		return nil
+	case replace.Release:
+		return o.releaseDestroyed(ctx, record)
 	case replace.Trigger:
 		return o.createTrigger(ctx) // syncFences deletes it
 	case replace.Prepare:
@@ -81,11 +83,8 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 
 // destroy closes the OSD's mappings, checks that the plan still applies, and destroys the OSD in Ceph.
 func (o *operation) destroy(ctx context.Context, plan replace.Plan) error {
-	record := plan.Record
-	if record.Layout.Encrypted {
-		if err := o.release(ctx, agent.ReleaseRequest{OSDUUIDs: record.StaleUUIDs(), DB: record.Layout.DB}); err != nil {
-			return fmt.Errorf("closing the dm-crypt mappings: %w", err)
-		}
+	if err := o.closeMappings(ctx, plan.Record); err != nil {
+		return err
 	}
 	if plan.Action != replace.Destroy {
 		return o.forceDestroy(ctx, plan)
@@ -96,6 +95,32 @@ func (o *operation) destroy(ctx context.Context, plan replace.Plan) error {
 		return err
 	}
 	return o.ceph().Destroy(ctx, o.id)
+}
+
+func (o *operation) closeMappings(ctx context.Context, record replace.Record) error {
+	if !record.Layout.Encrypted {
+		return nil
+	}
+	if err := o.release(ctx, agent.ReleaseRequest{OSDUUIDs: record.StaleUUIDs(), DB: record.Layout.DB}); err != nil {
+		return fmt.Errorf("closing the dm-crypt mappings: %w", err)
+	}
+	return nil
+}
+
+// releaseDestroyed removes what would make Rook's prepare Job fail: open mappings, and the cephx key that a Pod creates
+// again if it starts after the destroy.
+func (o *operation) releaseDestroyed(ctx context.Context, record replace.Record) error {
+	if err := o.closeMappings(ctx, record); err != nil {
+		return err
+	}
+	if err := o.ceph().RemoveKey(ctx, o.id); err != nil {
+		return err
+	}
+
+	o.deactivate(ctx, record)
+	record.DestroyedByHand = false
+	_, err := o.journal.save(ctx, record)
+	return err
 }
 
 // A destruction is the part of a plan that both decisions of a forced destroy must agree on.

@@ -164,9 +164,13 @@ func (v Vacancy) isInBay(d Disk) bool {
 // isInPlace reports whether d has the bay and the partition number of the old device.
 func (v Vacancy) isInPlace(d Disk) bool { return v.isInBay(d) && d.Partition == v.Old.Partition }
 
-// considers reports whether the device could be meant for the OSD. Only an OSD that had a partition gets one, and the
-// rest of the disk around that partition is not worth a message.
+// considers reports whether the device could be meant for the OSD. A device of size zero has no disk, as in the middle
+// of a swap. Only an OSD that had a partition gets one, and the rest of the disk around that partition is not worth a
+// message.
 func (v Vacancy) considers(d Disk, selector Selector) bool {
+	if d.Bytes == 0 {
+		return false
+	}
 	if !v.Old.IsPartition() {
 		return !d.IsPartition()
 	}

@@ -7,6 +7,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
@@ -26,7 +27,7 @@ var (
 	gateRookResponded = wait.Gate{Name: "RookResponded", Patience: rookRetry, Reason: ReasonWaitingForRook}
 	// gateRookDestroyed waits for Rook 1.21 or later to stop and destroy the drained OSD.
 	gateRookDestroyed = wait.Gate{Name: "RookDestroyed", Patience: wait.Startup, Reason: ReasonStopping}
-	// gateScaledDown waits for you to stop the Deployment of an OSD that Rook has destroyed.
+	// gateScaledDown waits for you to repeat the request for a destroyed OSD that Rook still tries to run.
 	gateScaledDown = wait.Gate{Name: "ScaledDown", Reason: ReasonBlocked}
 	// gateRookUsedDisk waits for you to find out why Rook has ignored the new disk in three reconciles.
 	gateRookUsedDisk = wait.Gate{Name: "RookUsedDisk", Reason: ReasonProvisionFailed}
@@ -52,8 +53,9 @@ func (r Record) Assist() Record {
 	return r
 }
 
-// assist follows a replacement that Rook carries out. It never sets Rook's markers, and changes the OSD only in a
-// degraded replacement. Rook then waits for a drain that cannot end, and continues once it finds the OSD destroyed.
+// assist follows a replacement that Rook carries out. It never sets Rook's markers, and takes only the steps that Rook
+// omits. In a degraded replacement, Rook waits for a drain that cannot end, and continues once it finds the OSD
+// destroyed.
 func (in Input) assist() Plan {
 	if !in.isIntact() {
 		in.Record.Fenced = in.Record.Degraded && in.Slot.Destroyed && !in.isAnnounced()
@@ -154,15 +156,13 @@ func (in Input) falselyAnnounced() Plan {
 
 // followSwap handles a destroyed OSD until Rook uses the new disk.
 func (in Input) followSwap() Plan {
-	switch {
-	case in.OSD.Replicas > 0:
-		return in.report(None, gateScaledDown, "The OSD is destroyed, but its Deployment still runs.").
-			with(wait.Do("Stop it before you pull the disk", wait.Kubectl("scale", in.ref(), "--replicas=0")...))
-	case in.Pods > 0:
-		plan, _ := in.stop()
+	if plan, pending := in.stopDestroyed(); pending {
 		return plan
+	}
+
+	switch {
 	case !in.isAnnounced():
-		return in.report(None, gateSwapAnnounced, "Rook has destroyed the OSD. Wait for the annotation %s.",
+		return in.report(None, gateSwapAnnounced, "The OSD is destroyed. Wait for Rook to add the annotation %s.",
 			rookapi.AnnotationReadyForSwap).with(readRookLog)
 	case in.Match.Disk == nil || in.DBMissing:
 		plan := in.waitForDisk()
@@ -172,6 +172,29 @@ func (in Input) followSwap() Plan {
 		return plan
 	}
 	return in.trigger()
+}
+
+// stopDestroyed returns the next step towards a destroyed OSD that is stopped and released, and false if there is none.
+// If the user has destroyed the OSD, Rook announces the swap without those steps.
+func (in Input) stopDestroyed() (Plan, bool) {
+	switch {
+	case in.OSD.Requested && !in.OSD.InProgress:
+		plan, _ := in.followAcceptance()
+		return plan, true
+	case in.OSD.Replicas > 0 && !in.isMarked(): // Rook would start the Deployment again
+		return in.report(None, gateScaledDown, "The OSD is destroyed, but its Deployment still runs.").with(
+			in.allow("Repeat the request", rookapi.AnnotationReplace),
+			wait.Do("Or stop the Deployment before you pull the disk", wait.Kubectl("scale", in.ref(), "--replicas=0")...),
+		), true
+	case in.OSD.Replicas > 0 || in.Pods > 0:
+		in.Record.DestroyedByHand = in.Record.DestroyedByHand || in.OSD.Replicas > 0
+		return in.stop()
+	case !in.Record.DestroyedByHand || in.IsOffForSwap():
+		return Plan{}, false
+	case in.RookJob != "": // it may have opened the DB volume, or created the new OSD's key
+		return in.waitForRook(), true
+	}
+	return in.do(Release), true
 }
 
 // trigger makes Rook look at the new disk. Rook can miss it, for example by reusing a prepare Job that is running.
@@ -197,21 +220,42 @@ func (in Input) readPrepareLog() wait.Remedy {
 	return in.kubectl("Read the logs of Rook's prepare Jobs", "logs", "-l", "app=rook-ceph-osd-prepare", "--prefix")
 }
 
-// followStart handles an OSD ID that a new disk has claimed.
+// followStart handles an OSD ID that a new disk has claimed. Rook 1.21.3 to 1.21.5 refuse to start that OSD while a
+// Deployment has the ID with another UUID. So the controller deletes the old Deployment, unless Rook has done so by the
+// time that the disk is prepared.
 func (in Input) followStart() Plan {
 	switch {
 	case in.OSD.UUID == in.Slot.UUID:
 		return in.awaitNewOSD()
-	case in.OSD.ReadyForSwap && !in.Slot.New:
+	case !in.OSD.Exists:
+		return in.recreate()
+	case !in.Slot.New && in.OSD.ReadyForSwap:
 		return in.falselyAnnounced()
+	case !in.Slot.New:
+		return in.changedOutside()
+	case in.RookJob != "":
+		return in.report(None, gateDiskPrepared, "Rook's Job %s is preparing the new disk.", in.RookJob).
+			with(in.readPrepareLog())
+	case !in.knowsNewDisk():
+		destroy := []string{"ceph", "osd", "destroy", "--force", ceph.Name(in.Record.OSD)}
+		return in.report(None, gateDiskPrepared, "Rook's prepare Job has claimed the OSD ID and ended, but no disk on %s "+
+			"has the new OSD.", in.Record.Node).with(in.readPrepareLog(),
+			wait.Do("If the Job has failed, destroy the new OSD, which has never started, to try again", destroy...),
+			wait.Do("If it has succeeded, delete the Deployment, and Rook recreates it", wait.Kubectl("delete", in.ref())...))
 	}
-	return in.report(None, gateDiskPrepared, "Rook is preparing the new disk and then recreates the Deployment.").
-		with(in.readPrepareLog())
+	return in.recreate()
 }
 
-// NeedsNewDisk reports whether Decide reads Record.NewDisk as the disk on which Rook has started the OSD. That can
+// knowsNewDisk reports whether a scan has found the OSD that now has the ID on Record.NewDisk.
+func (in Input) knowsNewDisk() bool {
+	return in.Record.NewDisk != nil && slices.Contains(in.Record.NewDisk.OSDs, in.Slot.UUID)
+}
+
+// NeedsNewDisk reports whether Decide reads Record.NewDisk as the disk on which Rook has prepared the OSD. That can
 // differ from the disk that the controller found.
 func (in Input) NeedsNewDisk() bool {
-	isKnown := in.Record.NewDisk != nil && slices.Contains(in.Record.NewDisk.OSDs, in.Slot.UUID)
-	return in.Record.Assisted && in.IsReplaced() && !isKnown
+	isClaimed := in.Slot.New && !in.Slot.Destroyed && !in.isIntact()
+	hasOldDeployment := in.OSD.Exists && in.OSD.UUID != in.Slot.UUID
+	mayBePrepared := isClaimed && hasOldDeployment && in.RookJob == ""
+	return in.Record.Assisted && (mayBePrepared || in.IsReplaced()) && !in.knowsNewDisk()
 }

@@ -62,7 +62,6 @@ func TestAssistLeavesEveryStepToRook(t *testing.T) {
 		"new disk":      {change: nil, action: Trigger, reason: ReasonProvisioning},
 		"no disk":       {change: func(in *Input) { in.Match.Disk = nil }, action: None, reason: ReasonReadyForSwap},
 		"not announced": {change: func(in *Input) { in.OSD.ReadyForSwap = false }, action: None, reason: ReasonDestroyed},
-		"still running": {change: func(in *Input) { in.OSD.Replicas = 1 }, action: None, reason: ReasonBlocked},
 		"Pod remains":   {change: func(in *Input) { in.Pods = 1 }, action: None, reason: ReasonStopping},
 		"DB missing":    {change: func(in *Input) { in.DBMissing = true }, action: None, reason: ReasonBlocked},
 		"disk refused": {
@@ -85,6 +84,52 @@ func TestAssistLeavesEveryStepToRook(t *testing.T) {
 			reason: ReasonCompleted,
 		},
 	}.expectDecisions(t, assisted(prepared))
+}
+
+func TestAssistDeletesOnlyTheDeploymentThatKeepsRookFromStartingTheOSD(t *testing.T) {
+	preparedByRook := func() Input {
+		in := assisted(prepared)()
+		in.Tainted = false
+		in.Record.NewDisk = &disks.Disk{OSDs: []string{"new"}}
+		return in
+	}
+
+	cases{
+		"all met": {change: nil, action: Recreate, reason: ReasonWaitingForRook},
+		"not announced": {
+			change: func(in *Input) { in.OSD.ReadyForSwap = false },
+			action: Recreate,
+			reason: ReasonWaitingForRook,
+		},
+		"Job still runs": {change: func(in *Input) { in.RookJob = "job" }, action: None, reason: ReasonProvisioning},
+		"on no disk":     {change: func(in *Input) { in.Record.NewDisk = nil }, action: None, reason: ReasonProvisioning},
+		"has started":    {change: func(in *Input) { in.Slot.New = false }, action: None, reason: ReasonBlocked},
+		"node is fenced": {change: func(in *Input) { in.Tainted = true }, action: None, reason: ReasonWaitingForRook},
+		"deleted":        {change: func(in *Input) { in.OSD = rookapi.OSD{} }, action: None, reason: ReasonWaitingForRook},
+		"recreated":      {change: func(in *Input) { in.OSD = running().OSD }, action: None, reason: ReasonStarting},
+	}.expectDecisions(t, preparedByRook)
+}
+
+func TestAssistStopsAndReleasesAnOSDThatWasDestroyedByHand(t *testing.T) {
+	runs := func(in *Input) { in.OSD.Replicas = 1 }
+	unmarked := func(in *Input) { in.OSD = rookapi.OSD{Exists: true, Replicas: 1} }
+
+	cases{
+		"stopped":       {change: nil, action: Release},
+		"still running": {change: runs, action: Stop, reason: ReasonStopping},
+		"Pod remains":   {change: func(in *Input) { in.Pods = 1 }, action: None, reason: ReasonStopping},
+		"Rook's Job":    {change: func(in *Input) { in.RookJob = "job" }, action: None, reason: ReasonWaitingForRook},
+		"not requested": {change: unmarked, action: None, reason: ReasonBlocked},
+		"not accepted": {
+			change: all(unmarked, func(in *Input) { in.OSD.Requested = true }),
+			action: None,
+			reason: ReasonWaitingForRook,
+		},
+	}.expectDecisions(t, func() Input {
+		in := assisted(swapped)()
+		in.Record.DestroyedByHand = true
+		return in
+	})
 }
 
 func TestAssistTriggersThreeReconcilesPerDisk(t *testing.T) {

@@ -119,6 +119,9 @@ const (
 	Offer Action = "Offer"
 	// Announce deactivates the old data volume and adds the ready-for-swap annotation.
 	Announce Action = "Announce"
+	// Release closes the volumes and removes the cephx key of an OSD that the user has destroyed. It then clears
+	// Record.DestroyedByHand.
+	Release Action = "Release"
 	// Wipe makes a used disk blank, and then removes the consent.
 	Wipe Action = "Wipe"
 	// Prepare creates the Job of the current attempt.
@@ -269,7 +272,10 @@ func (in Input) handleClaim() Plan {
 	case !in.OSD.InProgress:
 		return in.abandoned()
 	}
+	return in.changedOutside()
+}
 
+func (in Input) changedOutside() Plan {
 	plan := in.report(None, gateOSDUnchanged, "The OSD was purged or recreated outside this replacement, or the "+
 		"Deployment was rolled back.").with(in.deleteDeployment())
 	plan.Retract = in.OSD.ReadyForSwap
@@ -289,7 +295,11 @@ func (in Input) handBack() Plan {
 	case in.OSD.Rewritable:
 		return in.starting(HandBack)
 	}
+	return in.recreate()
+}
 
+// recreate deletes the old OSD's Deployment, which makes Rook reconcile and create one for the new disk.
+func (in Input) recreate() Plan {
 	in.Record.Fenced = false
 	if in.Tainted {
 		return in.report(None, gateNodeReleased, "The new disk is prepared. Rook recreates the Deployment once no "+

@@ -442,6 +442,24 @@ func TestDegradedAdvice(t *testing.T) {
 			not:    "cancel",
 		},
 		"reuse": {change: leftover, want: "wipe", not: "put it back"},
+		"old disk is readable": {
+			change: func(in *Input) { in.Match = disks.Match{Stale: &disks.Disk{Name: "sdb", OSDs: []string{"old"}}} },
+			want:   "give up the option to cancel.*wipe /dev/sdb old",
+			not:    "put it back",
+		},
+		"old disk has only its active volume": {
+			change: func(in *Input) {
+				in.Record.Layout.LVM = true
+				in.Match = disks.Match{Stale: &disks.Disk{Name: "sdb", Used: true}}
+			},
+			want: "wipe /dev/sdb old",
+			not:  "put it back",
+		},
+		"old disk is unreadable": {
+			change: func(in *Input) { in.Match = disks.Match{Stale: &disks.Disk{Name: "sdb"}} },
+			want:   "Replace /dev/sdb",
+			not:    "wipe",
+		},
 		"survivor fails": {
 			change: all(leftover, see(cephfake.SecondDown)),
 			want:   "put it back",

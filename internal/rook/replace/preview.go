@@ -12,6 +12,10 @@ import (
 // Preview returns the steps that would follow an accepted request. It reads OSD, Hazard, Selector and what Rule reads.
 func Preview(in Input) (steps preview.Steps) {
 	id := in.Record.OSD
+	if in.Record.DestroyedByHand {
+		return in.previewDestroyed()
+	}
+
 	forecast := in.Rule().Forecast()
 	if in.Record.Health == degraded.Down { // only a scan of the node can tell whether it is dead
 		in.Record.Health = degraded.Dead
@@ -44,14 +48,29 @@ func Preview(in Input) (steps preview.Steps) {
 			append(rule.Damaged(), degraded.Loss(rule.Room)...))
 	}
 
-	actor := "Holdfast"
-	if in.Record.Assisted {
-		actor = "Rook"
-	}
+	return append(steps, in.previewSwap(in.actor()+" destroys it, and")...)
+}
 
-	steps.Add(preview.Replace, fmt.Sprintf("%s destroys it, and creates it again with the same ID and CRUSH weight once "+
-		"you have swapped the disk on %s (%s).%s", actor, in.Record.Node, in.Record.Disk.Details(), in.describeKeptDB()),
-		ceph.Name(id))
+func (in Input) previewDestroyed() preview.Steps {
+	if in.Hazard != "" {
+		return preview.Only(preview.Blocked, in.Hazard)
+	}
+	return in.previewSwap("It is already destroyed. " + in.actor())
+}
+
+// actor returns who destroys and creates the OSD.
+func (in Input) actor() string {
+	if in.Record.Assisted {
+		return "Rook"
+	}
+	return "Holdfast"
+}
+
+// previewSwap returns the steps from the destroy on. start is the beginning of their first sentence.
+func (in Input) previewSwap(start string) (steps preview.Steps) {
+	steps.Add(preview.Replace, fmt.Sprintf("%s creates it again with the same ID and CRUSH weight once you have swapped "+
+		"the disk on %s (%s).%s", start, in.Record.Node, in.Record.Disk.Details(), in.describeKeptDB()),
+		ceph.Name(in.Record.OSD))
 	if in.Record.Disk.IsPartition() {
 		steps.Note(preview.Wait, "The OSD is on a partition. You create the new one, and move whatever else the disk holds.")
 	}

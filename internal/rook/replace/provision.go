@@ -100,7 +100,19 @@ func (in Input) askForSwap(gate wait.Gate, state string) wait.Wait {
 	case stale.Leftover:
 		return gate.Closedf("%s %s still has copies of its BlueStore label.", state, stale.Path()).With(swap, in.wipe(stale))
 	}
-	return gate.Closed(state).With(swap)
+	return gate.Closed(state).With(swap, in.reuse(stale))
+}
+
+// reuse returns the remedy that rebuilds the OSD on its old disk, unless that disk cannot be read.
+func (in Input) reuse(old *disks.Disk) wait.Remedy {
+	hasActiveVolume := in.Record.Layout.LVM && old.Used // the user may have wiped only LVM's label
+	switch {
+	case len(old.OSDs) == 0 && !hasActiveVolume:
+		return wait.Remedy{}
+	case in.isIntact():
+		return in.wipeAs("Or, to reuse it and give up the option to cancel, wipe it", old, in.Record.StaleUUIDs())
+	}
+	return in.wipeAs("Or, to reuse it, wipe it", old, in.Record.StaleUUIDs())
 }
 
 // describeNewDisk returns what the user must provide, as an imperative clause.
@@ -111,9 +123,12 @@ func (in Input) describeNewDisk() string {
 	return "Insert a blank disk into " + in.Record.Node
 }
 
-func (in Input) wipe(disk *disks.Disk) wait.Remedy {
-	command := slices.Concat(in.OnNode, []string{agent.Program, agent.CommandWipe, disk.Path()}, disk.OSDs)
-	return wait.Do("Or wipe it", command...).Discarding(loss.Whole("the data on", disk.Path()))
+func (in Input) wipe(disk *disks.Disk) wait.Remedy { return in.wipeAs("Or wipe it", disk, disk.OSDs) }
+
+// wipeAs returns a remedy whose command wipes the disk only while it holds nothing but OSDs with the given UUIDs.
+func (in Input) wipeAs(text string, disk *disks.Disk, uuids []string) wait.Remedy {
+	command := slices.Concat(in.OnNode, []string{agent.Program, agent.CommandWipe, disk.Path()}, uuids)
+	return wait.Do(text, command...).Discarding(loss.Whole("the data on", disk.Path()))
 }
 
 // explainRefusedDisks explains why the disks that look like replacements were not chosen.

@@ -55,6 +55,9 @@ type Record struct {
 
 	// Uninspected is true while a hung disk has kept Inspect from seeing the node. Layout can then be incomplete.
 	Uninspected bool `json:"uninspected,omitempty"`
+	// DestroyedByHand is true if the OSD was destroyed outside the replacement. Beside a Rook with its own flow, it lasts
+	// until the controller has released what the OSD held.
+	DestroyedByHand bool `json:"destroyedByHand,omitempty"`
 	// Drained is true once Ceph has reported the OSD as safe to destroy.
 	Drained bool `json:"drained,omitempty"`
 	// Degraded is true if the OSD is, or is about to be, destroyed without a drain.

@@ -80,18 +80,18 @@ func (r Request) whyUnsupported() string {
 
 // SlotRejection returns why the OSD map does not allow the request, or "".
 func SlotRejection(d *appsv1.Deployment, osd rookapi.OSD, slot ceph.Slot) string {
-	id, _ := rookapi.IDOf(d)
-	remove := wait.Do("Take out the old disk and delete the Deployment, and Rook makes a blank disk a new OSD",
-		wait.Kubectl("delete", d)...).String()
+	remove := func(text string) string { return wait.Do(text, wait.Kubectl("delete", d)...).String() }
 	switch {
 	case !slot.Exists:
-		return "The OSD does not exist in Ceph, so its ID cannot be kept. " + remove
-	case slot.Destroyed && !osd.InProgress:
-		return "The OSD is already destroyed. Run: ceph osd purge " + ceph.Name(id) + " --force. " + remove
-	case !slot.Destroyed && slot.UUID != osd.UUID && !osd.InProgress:
-		return "The Deployment and Ceph have different UUIDs for this OSD ID. Check which disk holds the OSD."
+		return "The OSD does not exist in Ceph, so its ID cannot be kept. " +
+			remove("Take out the old disk and delete the Deployment, and Rook makes a blank disk a new OSD")
+	case slot.Destroyed || slot.UUID == osd.UUID || osd.InProgress:
+		return ""
+	case slot.New:
+		return "A new disk has already claimed this OSD ID. " +
+			remove("Delete the Deployment, and Rook recreates it for that disk")
 	}
-	return ""
+	return "The Deployment and Ceph have different UUIDs for this OSD ID. Check which disk holds the OSD."
 }
 
 // Hardware is what Ceph, the node and the CephCluster know about an OSD's disks.
@@ -149,6 +149,7 @@ func Inspect(record Record, osd rookapi.OSD, h Hardware) (Record, string) {
 	record.Known = h.knownDisks()
 	record.Before = record.Before.With(h.Inventory.Disks)
 	record.Successor = h.successor(record)
+	record.DestroyedByHand = h.Slots[record.OSD].Destroyed
 	if osd.InProgress {
 		// The original state was lost with the record. Assume that the OSD was running.
 		record.Replicas = 1

@@ -71,9 +71,10 @@ func TestRequestRejection(t *testing.T) {
 
 func TestSlotRejection(t *testing.T) {
 	d := rookapi.Ref("ns", 5)
+	expectRejection(t, "destroyed", SlotRejection(d, rookapi.OSD{UUID: "u"}, ceph.Slot{Exists: true, Destroyed: true}), "")
 	for want, slot := range map[string]ceph.Slot{
 		"": {Exists: true, UUID: "u"}, "does not exist": {},
-		"already destroyed": {Exists: true, Destroyed: true}, "different UUIDs": {Exists: true, UUID: "other"},
+		"already claimed": {Exists: true, New: true, UUID: "other"}, "different UUIDs": {Exists: true, UUID: "other"},
 	} {
 		expectRejection(t, "new request", SlotRejection(d, rookapi.OSD{UUID: "u"}, slot), want)
 		if slot.Exists {

@@ -8,26 +8,31 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/controller"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+	"github.com/holdfast-dev/holdfast/test/support/cephfake"
 )
 
 // useRookMaster switches to a Rook with its own flow. The tests perform Rook's steps themselves.
 func (f *fixture) useRookMaster() {
-	f.Patch(f.deployment(2), `{"metadata":{"labels":{"rook-version":"v1.20.0-alpha.0.803.gd0c3b9ce6"}}}`)
+	for _, id := range []int{0, 2} { // a test may recreate one of the Deployments
+		f.Patch(f.deployment(id), `{"metadata":{"labels":{"rook-version":"v1.20.0-alpha.0.803.gd0c3b9ce6"}}}`)
+	}
 	f.commands = nil
 }
 
-func (f *fixture) rookAccepts() {
-	f.Patch(f.deployment(1), `{"metadata":{"labels":{"ceph.rook.io/do-not-reconcile":"true"},`+
+func (f *fixture) rookAccepts(id int) {
+	f.Patch(f.deployment(id), `{"metadata":{"labels":{"ceph.rook.io/do-not-reconcile":"true"},`+
 		`"annotations":{"osd.rook.io/replace-in-progress":"true"}}}`)
 }
 
-// rookProvisions checks that the swap triggers exactly one reconcile, and then creates the OSD as Rook would.
+// rookProvisions checks that the swap triggers exactly one reconcile, and then creates the OSD as Rook 1.21.5 would.
 func (f *fixture) rookProvisions(id int) {
 	f.Helper()
 	deleted := 0
@@ -46,17 +51,120 @@ func (f *fixture) rookProvisions(id int) {
 	f.Expect(deleted).To(gomega.Equal(1))
 	f.Expect(f.isFenced()).To(gomega.BeFalse())
 
-	f.ceph.OSDs[id].Slot = ceph.Slot{Exists: true, New: true, UUID: "by-rook"}
-	f.inventory.Disks[id].Blank = false
-	f.inventory.Disks[id].OSDs = []string{"by-rook"}
-	f.Must(f.Client.Delete(f.Context(), f.deployment(id)))
-	f.untilEvent(id, "Provisioning")
-
-	f.createDeployment(id, "/dev/sdnew", "raw")
+	f.rookPrepares(id)
+	f.until("Rook starts the new OSD", func() bool { return f.rookCreatesDeployment(id, refusesOtherUUID) })
 	f.Expect(f.untilEvent(id, "Completed")).To(gomega.ContainSubstring("up and in on /dev/sdnew"))
 	f.expectRunning(id, "by-rook")
 	f.expectOnlyQueries()
 	f.expectIdle()
+}
+
+// rookPrepares does what Rook's prepare Job does with the blank disk in the OSD's bay.
+func (f *fixture) rookPrepares(id int) {
+	f.ceph.OSDs[id].Slot = ceph.Slot{Exists: true, New: true, UUID: "by-rook"}
+	f.inventory.Disks[id].Blank = false
+	f.inventory.Disks[id].OSDs = []string{"by-rook"}
+}
+
+// A uuidCheck is how Rook treats a prepared OSD whose ID still has the Deployment of the destroyed OSD.
+type uuidCheck int
+
+const (
+	// refusesOtherUUID is Rook 1.21.3 to 1.21.5. README.md has the details.
+	refusesOtherUUID uuidCheck = iota
+	// replacesDeployment is Rook 1.21.2, and presumably a corrected release.
+	replacesDeployment
+)
+
+// rookCreatesDeployment is the end of one of Rook's reconciles. It reports whether the prepared OSD has its Deployment.
+func (f *fixture) rookCreatesDeployment(id int, check uuidCheck) bool {
+	if old := f.osd(id); old.Exists {
+		if check == refusesOtherUUID || !old.ReadyForSwap {
+			return old.UUID == f.ceph.OSDs[id].UUID
+		}
+		f.Must(f.Client.Delete(f.Context(), f.deployment(id)))
+	}
+
+	f.createDeployment(id, f.inventory.Disks[id].Path(), "raw")
+	return true
+}
+
+// startRookJob creates a prepare Job of Rook on the node, and returns a function that ends it.
+func (f *fixture) startRookJob(name string) (end func()) {
+	job := &batchv1.Job{ObjectMeta: f.named(name)}
+	job.Labels = map[string]string{"app": "rook-ceph-osd-prepare"}
+	job.Spec.Template.Spec = f.deployment(1).Spec.Template.Spec
+	job.Spec.Template.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
+	f.Must(f.Client.Create(f.Context(), job))
+	return func() { f.Patch(job, `{"metadata":{"labels":{"app":"gone"}}}`) }
+}
+
+// rookDestroys takes osd.1 through Rook's own flow, up to the swap.
+func (f *fixture) rookDestroys() {
+	f.Helper()
+	f.useRookMaster()
+	f.request(1)
+	f.rookAccepts(1)
+	f.untilEvent(1, "Started")
+
+	f.ceph.OSDs[1] = cephfake.OSD{Slot: ceph.Slot{Exists: true, Destroyed: true}}
+	f.Patch(f.deployment(1), `{"spec":{"replicas":0}}`)
+	f.annotate(1, rookapi.AnnotationReadyForSwap, `"true"`)
+	f.untilEvent(1, "ReadyForSwap")
+}
+
+func TestOldDeploymentStaysWhileRookCanReplaceItItself(t *testing.T) {
+	f := newFixture(t)
+	f.rookDestroys()
+
+	f.swap(1, "sdnew")
+	endJob := f.startRookJob("prepare")
+	f.rookPrepares(1)
+	f.untilEvent(1, "Provisioning")
+	f.expectNoChange()
+	f.Expect(f.osd(1).Exists).To(gomega.BeTrue())
+
+	endJob()
+	f.rookCreatesDeployment(1, replacesDeployment)
+	created := f.deployment(1).UID
+	f.untilEvent(1, "Completed")
+	f.expectIdle()
+	f.expectRunning(1, "by-rook")
+	f.Expect(f.deployment(1).UID).To(gomega.Equal(created))
+}
+
+func TestOldDeploymentIsDeletedAfterACrashAtEachWrite(t *testing.T) {
+	f := newFixture(t)
+	f.rookDestroys()
+	injector := f.crashAtEachWrite(1)
+
+	f.swap(1, "sdnew")
+	f.rookPrepares(1)
+	f.until("Rook starts the new OSD", func() bool { return f.rookCreatesDeployment(1, refusesOtherUUID) })
+	f.expectIdle()
+	f.expectRunning(1, "by-rook")
+	f.expectCrashes(injector, 3)
+}
+
+// Rook announces the swap of such an OSD, but neither stops it nor closes its mappings.
+func TestOSDThatWasDestroyedByHandIsStoppedAndReleasedForRook(t *testing.T) {
+	f := newFixture(t)
+	f.useRookMaster()
+	f.destroyByHand(encryptedOSD)
+	f.request(encryptedOSD)
+
+	requested := f.deployment(encryptedOSD)
+	f.untilEvent(encryptedOSD, "WaitingForRook")
+	f.Expect(f.deployment(encryptedOSD)).To(gomega.Equal(requested), "a write could make Rook drop the request")
+
+	f.rookAccepts(encryptedOSD)
+	f.annotate(encryptedOSD, rookapi.AnnotationReadyForSwap, `"true"`)
+	f.untilEvent(encryptedOSD, "ReadyForSwap")
+	f.Expect(f.osd(encryptedOSD).Replicas).To(gomega.BeZero())
+	f.Expect(f.commands).To(gomega.ContainElements(gomega.ContainSubstring(`"db":"db"`), "auth rm osd.2"))
+
+	f.commands = nil
+	f.rookProvisions(encryptedOSD)
 }
 
 type roundTripper func(*http.Request) (*http.Response, error)
@@ -82,7 +190,7 @@ func TestAssistsRooksOwnFlow(t *testing.T) {
 	f.expectNoChange()
 	f.Expect(f.deployment(1)).To(gomega.Equal(requested), "a write could make Rook drop the request")
 
-	f.rookAccepts()
+	f.rookAccepts(1)
 	f.untilEvent(1, "Started")
 
 	f.ceph.OSDs[1].In = false
@@ -112,7 +220,7 @@ func TestAssistReportsNoRoomAndCleansUpAfterACancellation(t *testing.T) {
 	f.untilEvent(1, "NoRoom")
 	f.Expect(f.deployment(1)).To(gomega.Equal(requested))
 
-	f.rookAccepts()
+	f.rookAccepts(1)
 	f.expectNoChange()
 	f.Expect(f.deployment(1).Annotations[rookapi.AnnotationStatus]).To(gomega.HavePrefix("NoRoom"))
 
@@ -191,7 +299,11 @@ func TestPreviewOnlyReads(t *testing.T) {
 	f.useRookMaster()
 	expect(1, preview.Blocked, "add --degraded")
 
-	f.rookAccepts()
+	f.destroyByHand(0)
+	f.ceph.OSDs[0].Metadata = nil
+	expect(0, preview.Replace, "already destroyed")
+
+	f.rookAccepts(1)
 	expect(1, preview.None, "already being replaced")
 }
 
@@ -207,7 +319,7 @@ func stopBesideRook(t *testing.T) *fixture {
 	f.untilEvent(1, "WaitingForRook")
 	f.Expect(f.deployment(1)).To(gomega.Equal(requested))
 
-	f.rookAccepts()
+	f.rookAccepts(1)
 	f.ceph.OSDs[1].In = false
 	f.untilEvent(1, "ReadyForSwap")
 	f.expectNoChange()
@@ -244,7 +356,7 @@ func TestHungScanAfterRookHasAcceptedStillAppliesTheRule(t *testing.T) {
 	f.useRookMaster()
 	f.request(1)
 	f.allowDegraded(1)
-	f.rookAccepts()
+	f.rookAccepts(1)
 	f.diskHangs = true
 
 	f.dead = []string{"old-uuid-2"}

@@ -64,6 +64,64 @@ func TestReplacementKeepsLayoutAndAddsLessThanAMinute(t *testing.T) {
 	f.Expect(testutil.CollectAndCount(f.registry)).To(gomega.BeZero())
 }
 
+// destroyByHand runs "ceph osd destroy" on a drained OSD, whose Deployment keeps running.
+func (f *fixture) destroyByHand(id int) {
+	f.ceph.OSDs[id].Slot = ceph.Slot{Exists: true, Destroyed: true}
+	f.ceph.OSDs[id].PGs = 0
+}
+
+func TestReplacementContinuesFromAnOSDThatWasDestroyedByHand(t *testing.T) {
+	f := newFixture(t)
+	f.destroyByHand(encryptedOSD)
+
+	f.Expect(f.requestUntilReady(encryptedOSD)).To(gomega.ContainSubstring("Replace /dev/sd2"))
+	f.Expect(f.isFenced()).To(gomega.BeTrue())
+
+	f.swapAndComplete(encryptedOSD)
+	f.Expect(f.prepared).To(gomega.HaveExactElements(
+		gomega.HaveField("Layout", disks.Layout{LVM: true, Encrypted: true, DB: "db"})))
+}
+
+func TestOSDIsRebuiltOnItsOwnDisk(t *testing.T) {
+	for name, withDrain := range map[string]bool{"drained": true, "degraded": false} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.ceph.ThreeReplicas = !withDrain
+			f.encrypt(1)
+			f.allowDegraded(1)
+			f.Expect(f.requestUntilReady(1)).To(gomega.ContainSubstring("/holdfast/agent wipe /dev/sd1 old-uuid-1"))
+
+			f.swap(1, "sd1") // the effect of that command
+			f.untilEvent(1, "Completed")
+			f.expectRunning(1, "uuid-sd1")
+			f.Expect(f.prepared).To(gomega.HaveExactElements(gomega.HaveField("Layout.Encrypted", true)))
+		})
+	}
+}
+
+// encrypt turns a raw OSD into an encrypted LVM OSD without a DB volume.
+func (f *fixture) encrypt(id int) {
+	uuid := f.ceph.OSDs[id].UUID
+	f.inventory.Volumes = append(f.inventory.Volumes,
+		disks.Volume{Name: "own/osd-block-" + uuid, UUID: "own", Role: disks.RoleData, OSDUUID: uuid, Encrypted: true})
+	f.Must(f.Client.Delete(f.Context(), f.deployment(id)))
+	f.createDeployment(id, f.inventory.Disks[id].Path(), "lvm")
+}
+
+func TestDeviceWithoutADiskRaisesNoAlarm(t *testing.T) {
+	f := newFixture(t)
+	f.requestUntilReady(1)
+
+	f.swap(1, "sdgone")
+	device := &f.inventory.Disks[1]
+	device.Bytes = 0
+	device.Blank = false
+	f.Expect(f.untilEvent(1, "ReadyForSwap")).To(gomega.ContainSubstring("no longer visible"))
+
+	f.swapAndComplete(1)
+	f.Expect(f.events).NotTo(gomega.ContainElement(gomega.ContainSubstring("DiskRefused")))
+}
+
 func TestJobsThatAdmissionChangesAreCreatedOnce(t *testing.T) {
 	f := newFixture(t)
 	f.MutateObjects()
@@ -152,11 +210,7 @@ func TestEachStepWaitsForItsPrecondition(t *testing.T) {
 	f.stallDrain = true
 	f.stallPods = true
 	f.rookProgress("Processing OSD 0")
-	rookJob := &batchv1.Job{ObjectMeta: f.named("hung")}
-	rookJob.Labels = map[string]string{"app": "rook-ceph-osd-prepare"}
-	rookJob.Spec.Template.Spec = f.deployment(1).Spec.Template.Spec
-	rookJob.Spec.Template.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
-	f.Must(f.Client.Create(t.Context(), rookJob))
+	endJob := f.startRookJob("hung")
 
 	f.request(1)
 	f.untilEvent(1, "Draining")
@@ -179,7 +233,7 @@ func TestEachStepWaitsForItsPrecondition(t *testing.T) {
 	f.Expect(f.osd(1).Replicas).To(gomega.BeEquivalentTo(1))
 
 	f.rookProgress("Processing OSD 0")
-	f.Patch(rookJob, `{"metadata":{"labels":{"app":"gone"}}}`)
+	endJob()
 	f.untilEvent(1, "Stopping")
 	f.expectNoChange()
 

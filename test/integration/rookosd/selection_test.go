@@ -106,6 +106,6 @@ func TestNewDiskIsAlreadyAnOSD(t *testing.T) {
 func TestUsedDiskInAnotherBayIsRefused(t *testing.T) {
 	f := newFixture(t)
 	f.requestUntilReady(1)
-	f.inventory.Disks[1] = disks.Disk{ID: "used", Name: "sdused", Unavailable: "it has partitions"}
+	f.inventory.Disks[1] = disks.Disk{ID: "used", Name: "sdused", Bytes: 4e12, Unavailable: "it has partitions"}
 	f.Expect(f.untilEvent(1, "DiskRefused")).To(gomega.ContainSubstring("): /dev/sdused is unavailable: it has part"))
 }
