@@ -10,10 +10,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
 	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -84,6 +86,31 @@ func TestBalancerResumesWhenAnEvacuationIsDeleted(t *testing.T) {
 
 	f.remove(evacuation)
 	f.Eventually(f.field).WithArguments(balancer, "skew.leaders").Should(gomega.BeEquivalentTo(0))
+}
+
+func TestBalancerIsNotReadyUntilAMoveWorks(t *testing.T) {
+	const streams = 3
+	f := newSupercluster(t, 3)
+	for i := range streams {
+		f.ok(realnats.CreateStream(t.Context(), f.js, jetstream.StreamConfig{Name: fmt.Sprint("s", i), Replicas: 3}))
+	}
+	f.pileLeaders(streams)
+
+	// The Role for the Leases is in another namespace than the controller uses.
+	release := env.Release{Chart: "holdfast-nats", Controller: "jetstream", Watched: f.watched}
+	stop := f.run(f.Env.ControllerUser(t, release), f.intercept)
+	balancer := f.create("Balancer", "orders", onOrders+"interval: 300ms")
+	f.await(balancer, "Ready=False/MoveRefused", "cannot use the Lease", "not in NATS")
+	isReady := func() bool {
+		return f.Condition(balancer.GetKind(), balancer.GetName(), "Ready").Status == metav1.ConditionTrue
+	}
+	f.Consistently(isReady, 3*time.Second, 100*time.Millisecond).Should(gomega.BeFalse())
+	f.Expect(f.leaderMoves()).To(gomega.BeZero())
+
+	stop()
+	f.run(f.user, f.intercept)
+	f.await(balancer, "Ready=True/Balancing", balanced)
+	f.Expect(f.streamLeaders()).To(gomega.HaveLen(streams))
 }
 
 func TestLeadersEvenOutWithFewMoves(t *testing.T) {

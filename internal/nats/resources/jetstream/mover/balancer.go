@@ -152,9 +152,12 @@ func (b *balancer) trackPending(ctx context.Context, groups []*placement.Group, 
 
 	b.status.Pending = nil
 	if done {
+		b.failure = wait.Wait{}
 		b.Events.Action(b.object, nil, eventMoveDone, "Move", "Moved "+describeMove(move)+".")
 	} else {
 		b.Events.Action(b.object, nil, eventMoveCancelled, "Move", "The servers did not move "+describeMove(move)+".")
+		b.failure = gateAccepted.Closedf("The servers did not move %s. The controller will retry.", describeMove(move)).
+			With(wait.Do("Check the servers' logs and the user's permissions"))
 	}
 	return nil
 }
@@ -198,12 +201,16 @@ func (b *balancer) advance(ctx context.Context, snapshot *inventory.Snapshot, yi
 
 	moves := placement.Plan(in, 1)
 	if len(moves) == 0 {
+		b.failure = b.checkRefused()
 		b.report(b.interval, v1beta1.ReasonSettled, "No permitted move improves the balance.")
 		return nil
 	}
 
 	delay := b.interval - age(b.status.LastMove)
 	if !isActive(b.status.MoverStatus) {
+		if _, _, err := b.readLease(ctx); err != nil {
+			return b.holdForLease(err)
+		}
 		delay = pollInterval // balancers that start together must first see each other's status
 	}
 	if delay > 0 {
@@ -223,13 +230,22 @@ func (b *balancer) advance(ctx context.Context, snapshot *inventory.Snapshot, yi
 
 	holder, err := b.acquireLease(ctx)
 	if err != nil {
-		return err
+		return b.holdForLease(err)
 	}
 	if holder != "" {
 		return b.hold(v1beta1.ReasonMoveLeaseHeld, holder+" is making a move and holds Lease "+
 			LeaseName(b.status.Cluster)+".")
 	}
 	return b.start(ctx, moves[0])
+}
+
+// holdForLease reports that the Lease cannot be used, and returns any other error.
+func (b *balancer) holdForLease(err error) error {
+	if !errors.Is(err, errLease) {
+		return err
+	}
+	b.failure = gateAccepted.Closedf("No move can start, because %v.", err).With(remedyFor(err))
+	return b.hold(v1beta1.ReasonMoveRefused, b.failure.Cause)
 }
 
 // start records a move in the status, then requests it.
@@ -267,6 +283,7 @@ func (b *balancer) start(ctx context.Context, move v1beta1.Move) error {
 // skip excludes the group of a refused move from the next plans.
 func (b *balancer) skip(move v1beta1.Move, cause error) {
 	b.refuse(placement.IDOf(move), cause, max(minRefusalBackoff, refusalIntervals*b.interval))
+	b.failure = b.checkRefused()
 }
 
 var errLeftCluster = errors.New("no other server in the NATS cluster accepts a replica")
@@ -326,6 +343,9 @@ func (b *balancer) setConditions(reason, message string) {
 		b.setGauge(b.series.pending, count, string(moveKind))
 	}
 	refused := b.checkRefused()
+	if !refused.Blocks() {
+		refused = b.failure
+	}
 	moving := gateMoved.If(reason == v1beta1.ReasonMovePending, message)
 	copies := lists.Filter(b.copies, func(c settled.Copy) bool {
 		return slices.ContainsFunc(b.status.Pending, func(move v1beta1.Move) bool { return move.Stream == c.Group.Stream })

@@ -2,6 +2,7 @@ package mover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"time"
@@ -23,6 +24,8 @@ const (
 	leaseCount = 32
 )
 
+var errLease = errors.New("the controller cannot use the Lease that each move needs")
+
 // LeaseName returns the name of a NATS cluster's move Lease. Clusters that share a Lease take turns.
 func LeaseName(cluster string) string {
 	return fmt.Sprintf("jetstream-moves-%d", crc32.ChecksumIEEE([]byte(cluster))%leaseCount)
@@ -41,7 +44,7 @@ func (b *balancer) readLease(ctx context.Context) (lease *coordinationv1.Lease, 
 	if renewed != nil && time.Since(renewed.Time) < leaseDuration {
 		holder = ptr.Deref(lease.Spec.HolderIdentity, "")
 	}
-	return lease, holder, err
+	return lease, holder, leaseError(err)
 }
 
 // acquireLease acquires or renews the move Lease. If another balancer holds it, it returns that balancer.
@@ -64,14 +67,9 @@ func (b *balancer) acquireLease(ctx context.Context) (other string, err error) {
 		LeaseDurationSeconds: new(int32(leaseDuration / time.Second)),
 	}
 	if lease.ResourceVersion != "" {
-		return "", b.Client.Update(ctx, lease)
+		return "", leaseError(b.Client.Update(ctx, lease))
 	}
-
-	err = b.Client.Create(ctx, lease)
-	if apierrors.IsAlreadyExists(err) {
-		err = resource.ErrReadAgain
-	}
-	return "", err
+	return "", leaseError(b.Client.Create(ctx, lease))
 }
 
 func (b *balancer) releaseLease(ctx context.Context) error {
@@ -83,5 +81,16 @@ func (b *balancer) releaseLease(ctx context.Context) error {
 		return nil
 	}
 	lease.Spec = coordinationv1.LeaseSpec{}
-	return b.Client.Update(ctx, lease)
+	return leaseError(b.Client.Update(ctx, lease))
+}
+
+// leaseError marks the error of a request for a Lease, which may be nil, with errLease.
+func leaseError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
+		return resource.ErrReadAgain
+	}
+	return fmt.Errorf("%w: %w", errLease, err)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -117,6 +118,8 @@ type history struct {
 	// version identifies the object and its generation.
 	version string
 	refused map[placement.ID]refusal
+	// failure is why the last attempt at a move failed. It lasts until a move has worked, or none is needed.
+	failure wait.Wait
 	// leaderMoves has the time of each recent leader move.
 	leaderMoves map[placement.ID]time.Time
 	// tried contains the streams that had a placement move since the number of servers last grew, to maxServers.
@@ -397,8 +400,18 @@ func explain(err error) error {
 		return problem.After(recheckInterval)
 	}
 	return resource.Waiting(v1beta1.ReasonReconcileFailed, "The reconcile failed: %v. The controller will retry.", err).
-		With(wait.Do("Check the NATS servers and the user's permissions")).
+		With(remedyFor(err)).
 		Because(err)
+}
+
+// remedyFor tells an error of the controller's own Kubernetes client from an error of NATS.
+func remedyFor(err error) wait.Remedy {
+	_, isFromAPIServer := errors.AsType[*apierrors.StatusError](err)
+	if isFromAPIServer || errors.Is(err, errLease) {
+		return wait.Do("The fault is in the JetStream controller or its RBAC roles, not in NATS. " +
+			"Check its log, and upgrade its chart again")
+	}
+	return wait.Do("Check the NATS servers and the user's permissions")
 }
 
 // finish publishes the waits of a pass, or replaces its conditions if it ended before it had observed the servers.
