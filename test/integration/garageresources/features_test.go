@@ -5,6 +5,7 @@ package garageresources
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -235,6 +236,24 @@ func TestCancelledDeletionKeepsABucketThatBecameEmpty(t *testing.T) {
 	f.startOperator(nil, nil)
 	f.await(bucketKind, "photos", v1beta1.ReasonSynced)
 	f.Expect(f.admin.ListBucketIDs(ctx)).To(gomega.ConsistOf(id))
+}
+
+func TestUploadWorksOnceKeyAndBucketAreReady(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 0)
+	f.ready(keyKind, "wide", "allBuckets: {read: true, write: true}")
+	f.SetDefaultEventuallyPollingInterval(10 * time.Millisecond)
+
+	for i := range 3 {
+		name := fmt.Sprint("app-", i)
+		f.apply(keyKind, name, "")
+		f.apply(bucketKind, name, "keyPermissions: [{keyRef: {name: %s}, read: true, write: true}]", name)
+		f.await(keyKind, name, v1beta1.ReasonSynced)
+		f.await(bucketKind, name, v1beta1.ReasonSynced)
+
+		f.Expect(f.s3(name, name).write()).To(gomega.Succeed())
+		f.Expect(f.s3("wide", name).write()).To(gomega.Succeed())
+	}
 }
 
 func TestAliasesPermissionsAndDrift(t *testing.T) {

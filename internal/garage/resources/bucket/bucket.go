@@ -170,6 +170,7 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 		s.Buckets.Put(s.Target, s.observed.ID, s.Version(), s.observed, started)
 	}
 
+	isNew := bucket.Status.CreatedAt == nil
 	s.fillStatus()
 	if err == nil && s.observed.Website.Enabled && bucket.Spec.Website != nil {
 		err = s.checkWebsiteServed()
@@ -178,7 +179,10 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 	permissionsErr := s.reportPermissions(ctx)
 	quotaErr := s.checkQuotas()
 	lossErr := s.resolveStoppedDeletion(ctx)
-	return cmp.Or(permissionsErr, lossErr, err, quotaErr)
+	if err := cmp.Or(permissionsErr, lossErr, err, quotaErr); err != nil {
+		return err
+	}
+	return s.awaitKeys(ctx, isNew)
 }
 
 func (s *syncer) checkWebsiteServed() error {

@@ -1,22 +1,13 @@
 package bucket
 
 import (
-	"cmp"
-	"context"
-	"errors"
-	"maps"
 	"slices"
-
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/emptying"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
-	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // The longest values that the status accepts.
@@ -74,59 +65,4 @@ func (s *syncer) fillStatus() {
 				v1beta1.LifecycleRuleState{ID: msgfmt.Truncate(rule.ID, maxRuleIDLength), Status: rule.Status})
 		}
 	}
-}
-
-// reportPermissions sets PermissionsConfigured. It is separate from Ready, so that one key cannot fail a shared bucket.
-func (s *syncer) reportPermissions(ctx context.Context) error {
-	const condition = v1beta1.ConditionPermissionsConfigured
-	declared := managed.DeclaredAccess(s.bucket)
-	if len(declared) == 0 {
-		s.RemoveConditions(condition)
-		return nil
-	}
-
-	byName := func(a, b client.ObjectKey) int { return cmp.Compare(a.String(), b.String()) }
-	for _, name := range slices.SortedFunc(maps.Keys(declared), byName) {
-		err := s.checkAccess(ctx, name, policy.AccessOf(declared[name]...))
-		if blocked, ok := errors.AsType[*resource.Problem](err); ok {
-			s.SetCondition(condition, false, blocked.Reason, blocked.Message)
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-	}
-
-	s.SetCondition(condition, true, v1beta1.ReasonSynced, "Every listed key has its permissions and local aliases.")
-	return nil
-}
-
-// checkAccess returns a Problem unless the named GarageKey has the declared access to the bucket.
-func (s *syncer) checkAccess(ctx context.Context, name client.ObjectKey, declared policy.Access) error {
-	ref := v1beta1.ObjectReference{Namespace: name.Namespace, Name: name.Name}
-	if err := s.Authorize(ctx, v1beta1.KindGarageKey, ref); err != nil {
-		return err
-	}
-
-	var key v1beta1.GarageKey
-	if err := s.Client.Get(ctx, name, &key); client.IgnoreNotFound(err) != nil {
-		return err
-	}
-
-	applied := policy.Access{}
-	for _, has := range s.observed.Keys {
-		if has.ID == key.Status.AccessKeyID {
-			applied.Add(s.observed.ID, v1beta1.Permissions(has.Permissions), has.LocalAliases...)
-		}
-	}
-	if len(applied) == 0 { // Garage 2.2 omits a key without permissions, but its GarageKey reports its aliases
-		reported := policy.AccessOf(key.Status.Buckets...)[s.observed.ID]
-		applied.Add(s.observed.ID, v1beta1.Permissions{}, reported.LocalAliases...)
-	}
-
-	if len(declared.Without(applied)) > 0 {
-		return resource.Waiting(v1beta1.ReasonKeyNotReady, "GarageKey %s does not have its access yet.", name).
-			With(wait.Do("Check that it exists, uses the same cluster and is Ready"))
-	}
-	return nil
 }

@@ -53,6 +53,9 @@ func WithHostname(host string) client.ListOption { return linked(linkHostname + 
 // WithKeyID selects the GarageKeys that manage a key.
 func WithKeyID(id string) client.ListOption { return linked(linkKeyID + id) }
 
+// ForAllBucketsOf selects the GarageKeys of a namespace that have spec.allBuckets.
+func ForAllBucketsOf(namespace string) client.ListOption { return linked(linkAllBuckets + namespace) }
+
 // ReferringToKey selects the GarageBuckets with a permission or local alias for a GarageKey.
 func ReferringToKey(name client.ObjectKey) client.ListOption { return linked(linkKey + name.String()) }
 
