@@ -144,9 +144,12 @@ func (c *Cluster) advise() {
 	if len(c.Next) > 0 || len(remediesOf(c.Waits)) > 0 {
 		return
 	}
-	if !c.Idle() {
+	switch {
+	case !c.Idle():
 		c.adviseWhileBusy()
-	} else if c.finding != "" {
+	case c.disconnected != "":
+		c.suggest("Check the link that the warning names. For all conditions and events, run", "describe", c.Ref())
+	case c.finding != "":
 		c.suggest("Check the disks of the affected members, and then verify again", "holdfast", "verify", c.Ref())
 	}
 }

@@ -153,6 +153,14 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 	isUnreadyHandle := cluster.IsHandle() &&
 		!meta.IsStatusConditionTrue(cluster.Status.Conditions, v1beta2.ConditionManagementHandleReady)
 	switch {
+	case cluster.IsRetiring() && cluster.Status.SiteRetirement.CompletedAt != nil:
+		c.Health = Retired
+		c.Summary = "the site has left its federation and stores no data, so it can be deleted"
+		return
+	case cluster.IsRetiring(): // its nodes leave the S3 Service at the start
+		c.Health = Changing
+		c.Summary = "the site is retiring, so clients must use another site"
+		return
 	case cluster.Status.FactorMigration.Offline(): // the nodes can be healthy, but are kept out of the S3 Service
 		c.Health = Unavailable
 		c.Summary = "S3 is offline while the replication factor changes"

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -38,7 +39,15 @@ func (c *Cluster) setHeadline() {
 
 	c.noteFull()
 	c.noteFinding()
-	clauses := []string{count, c.describeService(ready, missing), c.room, c.Summary, c.finding, c.unreplicated}
+	clauses := []string{
+		count,
+		c.describeService(ready, missing),
+		c.disconnected,
+		c.room,
+		c.Summary,
+		c.finding,
+		c.unreplicated,
+	}
 	c.Summary = strings.Join(lists.Filter(clauses, func(clause string) bool { return clause != "" }), "; ")
 }
 
@@ -89,7 +98,7 @@ func (c *Cluster) describeService(ready, missing int) string {
 	return c.service
 }
 
-// noteFinding keeps the headline from saying Healthy while a replica is known to lack data.
+// noteFinding keeps the headline from saying Healthy while a replica is known to lack data, or a link is down.
 func (c *Cluster) noteFinding() {
 	if c.finding == "" && len(c.damage) == 0 && c.Verification != nil {
 		failed := slices.Concat(c.Verification.with(common.Damaged), c.Verification.with(common.Differs))
@@ -102,7 +111,7 @@ func (c *Cluster) noteFinding() {
 	if c.finding != "" && c.Summary == allCurrent {
 		c.Summary = ""
 	}
-	if c.finding != "" && (c.Health == Healthy || c.Health == Changing) {
+	if cmp.Or(c.finding, c.disconnected) != "" && (c.Health == Healthy || c.Health == Changing) {
 		c.withoutFinding = c.Health
 		c.Health = Degraded
 	}

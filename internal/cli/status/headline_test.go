@@ -97,6 +97,23 @@ func TestSuspicionChangesOnlyTheWording(t *testing.T) {
 	}
 }
 
+func TestDisconnectedLeafNodeIsNotHealthy(t *testing.T) {
+	objects := natsWith(t, func(s *nats.NatsClusterStatus) {
+		s.Conditions = append(s.Conditions, conditionOf(nats.ConditionLeafnodesConnected, metav1.ConditionFalse,
+			nats.ReasonRemotesDisconnected+" Secret edge-creds does not exist"))
+	})
+
+	expectStatus(t, "nats", objects, "Degraded", "not connected to a hub", "Secret edge-creds does not exist",
+		"!Healthy", "!No action is needed")
+}
+
+func TestRetiredSiteCanBeDeleted(t *testing.T) {
+	expectStatus(t, "garage", withLast(garageIn(nil, up), func(c *v1beta2.GarageCluster) {
+		c.Annotations = map[string]string{v1beta2.AnnotationDrain: "true"}
+		c.Status.SiteRetirement = &v1beta2.SiteRetirement{CompletedAt: new(metav1.Now())}
+	}), "Retired", "it can be deleted", "!Unknown", "!clients can")
+}
+
 func TestStreamWithoutItsOnlyServerIsUnavailable(t *testing.T) {
 	for reason, message := range map[string]string{
 		nats.ReasonServersSilent:  "demo-2 does not answer",

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -65,6 +67,7 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 	c.noteLostReplicas(cluster.Status.Removals)
 	c.setDamage(cluster)
 	c.setNATSRoom()
+	c.noteLinks(conditions)
 	c.countUnreplicated(cluster)
 	c.forgetLeaders()
 	c.notePending(cluster.Status.ObservedGeneration)
@@ -148,6 +151,23 @@ func (c *Cluster) setNATSService(cluster *v1beta1.NatsCluster) {
 	}
 	if isSettled && c.Summary != "" && cluster.Spec.Gateway == nil {
 		c.Summary = data
+	}
+}
+
+// noteLinks says in the headline that messages do not reach another cluster. A restart of the cluster's own servers
+// explains a missing connection.
+func (c *Cluster) noteLinks(conditions []metav1.Condition) {
+	var down []string
+	if meta.IsStatusConditionFalse(conditions, v1beta1.ConditionLeafnodesConnected) {
+		down = append(down, "a hub")
+	}
+	if meta.IsStatusConditionFalse(conditions, v1beta1.ConditionGatewaysConnected) {
+		down = append(down, "another member of the supercluster")
+	}
+
+	isRestarting := c.Health == Changing || slices.ContainsFunc(c.Members, func(m Member) bool { return m.planned })
+	if len(down) > 0 && !isRestarting {
+		c.disconnected = "not connected to " + strings.Join(down, " and ")
 	}
 }
 

@@ -21,6 +21,7 @@ var healthColors = map[Health]view.Color{
 	Full:        view.Red,
 	Degraded:    view.Yellow,
 	Unavailable: view.Red,
+	Retired:     view.Cyan,
 	Unknown:     view.Yellow,
 }
 

@@ -47,6 +47,7 @@ const (
 	Degraded    Health = "Degraded"
 	Full        Health = "Full"
 	Unavailable Health = "Unavailable"
+	Retired     Health = "Retired"
 	Unknown     Health = "Unknown"
 )
 
@@ -103,6 +104,8 @@ type Cluster struct {
 	// room says which writes fail because members are full, and unreplicated counts the streams with one replica in a
 	// cluster of several servers. Either can be "".
 	room, unreplicated string
+	// disconnected names the other clusters that messages do not reach. Like finding, it changes only the wording.
+	disconnected string
 	// finding describes a replica that lacks data. It changes the wording, but neither an exit code nor a decision.
 	finding string
 	// withoutFinding is the health that the finding has replaced, or "".

@@ -30,6 +30,9 @@ func fillOptionalStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Cond
 			remotes = r.Withdrawal.Denied
 		}
 		next.LeafRemotes, connected = r.Links.LeafStatus(remotes, render.Size(r.Cluster))
+		if len(remotes) == 0 {
+			connected = r.Links.UnresolvedLeafStatus(len(r.Cluster.Spec.LeafRemotes), r.Resolved.Problem)
+		}
 		if lostGrant {
 			connected = condition(connected.Type, metav1.ConditionFalse, v1beta1.ReasonReferenceNotPermitted,
 				wait.Message(wait.Of(next.Waits, opWithdrawal)))

@@ -212,11 +212,28 @@ func TestLeafStatus(t *testing.T) {
 			servers: 1,
 			want:    v1beta1.ReasonReferenceNotPermitted,
 		},
-		"unresolved": {remotes: nil, leaf: global, servers: 1, want: v1beta1.ReasonObservationFailed},
 	} {
 		o := Observation{Leafs: []monitorapi.Leafz{{Leafs: []monitorapi.Leaf{tc.leaf}}}}
 		if _, got := o.LeafStatus(tc.remotes, tc.servers); got.Reason != tc.want {
 			t.Errorf("%s: got.Reason = %q, want %q", name, got.Reason, tc.want)
+		}
+	}
+}
+
+func TestUnresolvedRemotesAreJudgedByTheServers(t *testing.T) {
+	const problem = "Secret edge-creds does not exist."
+	hub := monitorapi.Leafz{Leafs: []monitorapi.Leaf{{IsSpoke: true}}}
+	for name, tc := range map[string]struct {
+		replies []monitorapi.Leafz
+		want    metav1.ConditionStatus
+	}{
+		"no reply":        {want: metav1.ConditionUnknown},
+		"still connected": {replies: []monitorapi.Leafz{hub}, want: metav1.ConditionUnknown},
+		"refused":         {replies: []monitorapi.Leafz{hub, {}}, want: metav1.ConditionFalse},
+	} {
+		got := Observation{Leafs: tc.replies}.UnresolvedLeafStatus(1, problem)
+		if got.Status != tc.want || !strings.HasSuffix(got.Message, problem) {
+			t.Errorf("%s: condition = %+v, want %s with the problem", name, got, tc.want)
 		}
 	}
 }

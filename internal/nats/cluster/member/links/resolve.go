@@ -47,6 +47,8 @@ type Resolved struct {
 	Preloads map[string]string
 	// Neighbors is workload.Supercluster.Neighbors.
 	Neighbors map[string]*v1beta1.NatsCluster
+	// Problem is why Run could not resolve the references, or "".
+	Problem string
 }
 
 // A Resolver reads the references of one NatsCluster.
@@ -74,6 +76,7 @@ func (r Resolver) Run(ctx context.Context, allowGatewayWithoutTLS bool) (Resolve
 				wait.EditSpec("Set spec.gateway.tls, or run the controller with --allow-gateway-without-tls")))
 	}
 	resolved, blocker := r.Resolve(ctx)
+	resolved.Problem = blocker.Cause
 	return resolved, step.Block(blocker)
 }
 

@@ -189,8 +189,6 @@ func (o Observation) LeafStatus(
 	}
 
 	switch {
-	case len(remotes) == 0:
-		return nil, unknown(condition.Type, "The remotes could not be resolved. See the Progressing condition.")
 	case len(denied) > 0:
 		condition.Reason = v1beta1.ReasonReferenceNotPermitted
 		condition.Message = msgfmt.Reasons(denied)
@@ -207,6 +205,26 @@ func (o Observation) LeafStatus(
 		condition.Reason = v1beta1.ReasonAllRemotesConnected
 	}
 	return entries, condition
+}
+
+// UnresolvedLeafStatus returns the LeafnodesConnected condition while the remotes of the spec cannot be read. The
+// servers still run with the earlier remotes, and show whether the hubs accept those. problem may be "".
+func (o Observation) UnresolvedLeafStatus(remotes int, problem string) metav1.Condition {
+	problem = cmp.Or(problem, "See the Progressing condition.")
+	connected := remotes
+	for _, reply := range o.Leafs {
+		connected = min(connected, lists.Count(reply.Leafs, func(leaf monitorapi.Leaf) bool { return leaf.IsSpoke }))
+	}
+	if connected == remotes {
+		return unknown(v1beta1.ConditionLeafnodesConnected, "The remotes could not be resolved. "+problem)
+	}
+
+	return metav1.Condition{
+		Type:    v1beta1.ConditionLeafnodesConnected,
+		Status:  metav1.ConditionFalse,
+		Reason:  v1beta1.ReasonRemotesDisconnected,
+		Message: fmt.Sprintf("%d of %d remotes connected on every server. %s", connected, remotes, problem),
+	}
 }
 
 // serversWith counts the servers that have at least the given number of connections to hubs in the local account.
