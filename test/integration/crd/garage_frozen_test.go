@@ -89,6 +89,7 @@ func rollingStatus() fields {
 func TestGarageFrozen(t *testing.T) {
 	e := start(t)
 	ns := e.Namespace(t)
+	e.RemovePolicies(t, ns) // these rules must also hold where Kubernetes serves no policies
 	n := 0
 	failing := at(fields{
 		"conditions": rolledOut(

@@ -93,6 +93,7 @@ func expectEdits(t *testing.T, of objectBuilder, prefix string, cases map[string
 	t.Helper()
 	e := start(t)
 	ns := e.Namespace(t)
+	e.RemovePolicies(t, ns) // these rules must also hold where Kubernetes serves no policies
 	n := 0
 
 	for name, c := range cases {
