@@ -31,7 +31,7 @@ import (
 const (
 	// poolNamespace has Garage in node-local pools.
 	poolNamespace = "pool"
-	// volatileNamespace has what the release made of omitted fields: servers on emptyDirs, and one replica.
+	// volatileNamespace has servers on emptyDirs, and a stream with the default number of replicas.
 	volatileNamespace = "volatile"
 	// storedEntries is the number of messages in each stream, and of objects in each bucket.
 	storedEntries = 50
@@ -50,8 +50,7 @@ func installRelease(base fixture) installation {
 	base.Helper()
 	f := installation{fixture: base, Terminal: base.OpenTerminal()}
 	f.systems = []framework.System{
-		// The released sample names no system connection.
-		framework.NATSWithAllControllers().WithValues("auth.systemConnection=default/auth-controller"),
+		framework.NATSWithAllControllers(),
 		framework.GarageQuick().WithDefaultImage(f.Box), framework.Backup(),
 	}
 	f.samples = os.DirFS(filepath.Join(f.InstallFrom(releasedCommit, f.systems...), "config", "samples"))
@@ -108,7 +107,7 @@ func (f installation) applySamples() {
 
 	const template = "\n    volumeClaimTemplate:\n      spec:\n        resources:\n          requests:\n" +
 		"            storage: 20Gi"
-	apply(volatileNamespace, "quickstart.yaml", template, " {}")
+	apply(volatileNamespace, "quickstart.yaml", template, " {ephemeral: true}")
 	apply(volatileNamespace, "quickstart-stream.yaml", ".default.", "."+volatileNamespace+".", "  replicas: 3\n", "")
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 // releasedCommit is the version from which the operators are upgraded. Set it to each release.
-const releasedCommit = "0e08e2787e2b8af561c15028561aa6c44a4cfbcb"
+const releasedCommit = "14195a0741ce5ad1401ea7748be78ef86b4fab58"
 
 // TestUpgradeKeepsTheReleasedInstallation installs the released commit with its own samples, upgrades it under writes,
 // applies the same manifests again, and then restores the backup that the release wrote.
