@@ -1,4 +1,5 @@
-# Balancers for the cluster in auth-managed.yaml. See docs/how-to/jetstream-balancing.md.
+# Balancers for the cluster in auth-managed.yaml, with the login in jetstream-system-login.yaml.
+# See docs/how-to/jetstream-balancing.md.
 apiVersion: jetstream.nats.mikluko.io/v1beta1
 kind: NatsSystemBalancer
 metadata:

@@ -1,4 +1,5 @@
-# Empties the NATS cluster "east" of a supercluster. See docs/how-to/nats-supercluster.md.
+# Empties the NATS cluster "east" of a supercluster with JWT accounts, with the login in jetstream-system-login.yaml.
+# See docs/how-to/nats-supercluster.md.
 apiVersion: jetstream.nats.mikluko.io/v1beta1
 kind: NatsClusterEvacuation
 metadata:

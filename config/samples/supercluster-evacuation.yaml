@@ -1,4 +1,5 @@
-# Moves the streams of "east" in supercluster.yaml to "west". See docs/how-to/nats-supercluster.md.
+# Moves the streams of "east" in supercluster.yaml to "west". With JWT accounts, the operator generates no
+# balancer user, so use jetstream-evacuation.yaml. See docs/how-to/nats-supercluster.md.
 apiVersion: jetstream.nats.mikluko.io/v1beta1
 kind: NatsClusterEvacuation
 metadata:

@@ -119,6 +119,16 @@ func (f *fixture) save(file, heading string) string {
 	return manifest
 }
 
+// copySamples puts samples where the page's commands expect them, with the replacements made.
+func (f *fixture) copySamples(names ...string) {
+	f.Helper()
+	f.Must(os.MkdirAll(filepath.Join(f.Dir, "config", "samples"), 0o755))
+	for _, name := range names {
+		path := filepath.Join("config", "samples", name)
+		f.WriteFile(path, f.localize(string(must.Return(os.ReadFile(filepath.Join(f.Box.Root, path)))(f))))
+	}
+}
+
 // follow runs the commands under the headings, and returns their output. Each command must succeed, except for
 // "kubectl holdfast status", whose exit code describes the cluster.
 func (f *fixture) follow(headings ...string) string {
@@ -142,9 +152,15 @@ func (f *fixture) serviceHost(name string) string {
 // connect returns a client of the Service of the NatsCluster "demo". It does not reconnect.
 func (f *fixture) connect(options ...nats.Option) jetstream.JetStream {
 	f.Helper()
+	return f.connectTo("demo", options...)
+}
+
+// connectTo is connect for any NatsCluster.
+func (f *fixture) connectTo(cluster string, options ...nats.Option) jetstream.JetStream {
+	f.Helper()
 	options = append(options, nats.SetCustomDialer(f), nats.SkipHostLookup(), nats.NoReconnect(),
 		nats.Timeout(time.Minute))
-	conn := must.Return(nats.Connect(f.serviceHost("demo"), options...))(f)
+	conn := must.Return(nats.Connect(f.serviceHost(cluster), options...))(f)
 	f.Cleanup(conn.Close)
 	return must.Return(jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute)))(f)
 }

@@ -5,7 +5,7 @@
 //
 // By default a Node joins a Garage pool whose Pods have a sidecar, and a NATS server leaves its cluster. Each change is
 // followed by a power cut of all server nodes. -system selects a longer tour:
-//   - nats: a memory change, then an upgrade during which a Kubernetes node loses power.
+//   - nats: a memory change, an upgrade during which a Kubernetes node loses power, and a balancer.
 //   - garage: a Node joins the pool, and another Node is drained.
 //   - rook: the replacement of a failed OSD disk in a real Ceph cluster, on one Kubernetes node.
 //   - backup: a backup of NATS and Garage under load, their deletion, and a restore, on one Kubernetes node.

@@ -36,7 +36,7 @@ const (
 // natsSystem has no exporter, which the demo does not show.
 var natsSystem = framework.NATS().With("jetstream").WithoutExporter()
 
-// tourNATS changes the memory limit, and then upgrades nats-server while a Kubernetes node loses power.
+// tourNATS changes the memory limit, upgrades nats-server while a Kubernetes node loses power, and balances the leaders.
 func tourNATS(ctx context.Context, e *framework.Env) error {
 	if err := e.LoadImages(ctx, images.NATSServer(oldVersion)); err != nil {
 		return err
@@ -63,6 +63,10 @@ func tourNATS(ctx context.Context, e *framework.Env) error {
 		if err := change.apply(ctx, e, natsNamespace, load); err != nil {
 			return err
 		}
+	}
+
+	if err := balanceNATS(ctx, e); err != nil {
+		return err
 	}
 
 	report, err := cutPowerAndVerifyNATS(ctx, e, load)
