@@ -2,10 +2,12 @@ package sources
 
 import (
 	"context"
+	"errors"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -48,8 +50,8 @@ func (a Access) refuseLogin(connection *natsv1beta1.NatsConnection) error {
 		With(remedies...))
 }
 
-// CheckLogins returns a result for each NatsConnection in another namespace that a schedule or an unfinished restore
-// may use. It reads no Secret, and is for previews.
+// CheckLogins returns a result for each NatsConnection that a schedule or an unfinished restore names. It reads no
+// Secret, and is for previews.
 func CheckLogins(ctx context.Context, reader client.Reader, object client.Object) (results []error) {
 	a := Access{Session: &resource.Session{Env: resource.Env{Live: reader}}, Owner: object}
 	switch object := object.(type) {
@@ -72,23 +74,25 @@ func CheckLogins(ctx context.Context, reader client.Reader, object client.Object
 
 // checkLogin accepts a connection that does not exist yet, and one whose NatsUser is not Ready yet.
 func (a Access) checkLogin(ctx context.Context, name client.ObjectKey) error {
-	if name.Namespace == a.Owner.GetNamespace() {
+	if name.Name == "" { // the source has a selector
 		return nil
 	}
+	isLocal := name.Namespace == a.Owner.GetNamespace()
 	connection := &natsv1beta1.NatsConnection{}
-	if err := a.Live.Get(ctx, name, connection); err != nil {
-		return client.IgnoreNotFound(err)
-	}
-	if staticLogin(connection.Spec) != "" {
-		return a.refuseLogin(connection)
+	err := a.Live.Get(ctx, name, connection)
+	var managed authv1beta1.AccountReference
+	if err == nil {
+		managed, err = a.managedAccount(ctx, connection)
 	}
 
-	managed, err := a.managedAccount(ctx, connection)
-	if err != nil {
-		return resource.IgnoreProblem(err)
-	}
-	if connection.Spec.Credentials.SecretKeyRef.Name != "" && managed.Name == "" {
+	hasOwnCredentials := connection.Spec.Credentials.SecretKeyRef.Name != "" && managed.Name == ""
+	switch {
+	case errors.Is(err, errSystemAccount):
+		return explainLogin(err, name)
+	case isLocal:
+		return nil
+	case staticLogin(connection.Spec) != "", err == nil && hasOwnCredentials:
 		return a.refuseLogin(connection)
 	}
-	return nil
+	return resource.IgnoreProblem(client.IgnoreNotFound(err))
 }

@@ -38,7 +38,8 @@ const annotationIssuedFor = "backup.holdfast.dev/issued-for"
 const Manager = "backup-controller"
 
 var (
-	// gateLogin waits for the user to choose a NatsConnection whose login need not be copied to another namespace.
+	// gateLogin waits for the user to choose a NatsConnection whose login a Job may get: none of a system account, and
+	// none that would be copied to another namespace.
 	gateLogin = wait.Gate{Name: "CredentialsShareable", Reason: v1alpha1.ReasonCredentialsNotShareable}
 	// gateUser waits for the auth controller to issue the temporary NatsUser of a Job.
 	gateUser = wait.Gate{Name: "TemporaryUser", Patience: wait.Brief, Reason: v1alpha1.ReasonJobPending}
@@ -57,7 +58,7 @@ type Account struct {
 	managed authv1beta1.AccountReference
 }
 
-// Accounts returns the accounts that a schedule selects.
+// Accounts returns the accounts that a schedule selects. A selector never selects a system account.
 func (a Access) Accounts(ctx context.Context, sources []v1alpha1.NATSSource) ([]Account, error) {
 	var accounts []Account
 	for _, source := range sources {
@@ -72,9 +73,12 @@ func (a Access) Accounts(ctx context.Context, sources []v1alpha1.NATSSource) ([]
 				return nil, Invalid("Remove one entry, or select a copy of that NatsConnection with another name",
 					"spec.sources.nats selects two NatsConnections named %s, or one twice", ref.Name)
 			}
-			account, err := a.Account(ctx, ref)
+			account, err := a.resolve(ctx, ref)
+			if errors.Is(err, errSystemAccount) && source.ConnectionSelector != nil {
+				continue
+			}
 			account.Select = task.Selection(source.Streams)
-			account.Err = err
+			account.Err = explainLogin(err, account.Name)
 			accounts = append(accounts, account)
 		}
 	}
@@ -119,6 +123,12 @@ func (a Access) authorizeConnection(ctx context.Context, name client.ObjectKey) 
 
 // Account resolves a reference to a NatsConnection.
 func (a Access) Account(ctx context.Context, ref v1alpha1.ObjectReference) (Account, error) {
+	account, err := a.resolve(ctx, ref)
+	return account, explainLogin(err, account.Name)
+}
+
+// resolve is like Account, but can return errSystemAccount.
+func (a Access) resolve(ctx context.Context, ref v1alpha1.ObjectReference) (Account, error) {
 	account := Account{Name: a.locate(ref)}
 	connection := &natsv1beta1.NatsConnection{}
 	if err := a.authorizeConnection(ctx, account.Name); err != nil {
@@ -132,19 +142,25 @@ func (a Access) Account(ctx context.Context, ref v1alpha1.ObjectReference) (Acco
 		return account, explainRead(err, natsv1beta1.KindNatsConnection, account.Name.Namespace)
 	}
 
+	managed, managedErr := a.managedAccount(ctx, connection)
+	if errors.Is(managedErr, errSystemAccount) { // also while its Secret is missing
+		return account, managedErr
+	}
 	s, err := connect.Resolve(ctx, a.Live, connection)
 	if resource.ReasonOf(err) != "" {
 		return account, notReady(repair, "NatsConnection %s is not usable. %v", account.Name, err)
 	}
-	if err != nil {
+	if err := cmp.Or(err, managedErr); err != nil {
 		return account, err
+	}
+	if managed.Name == "" {
+		if err := a.checkNotSystem(ctx, connection, s); err != nil {
+			return account, err
+		}
 	}
 
 	account.settings = task.Connection{Settings: s, JetStreamDomain: connection.Spec.JetStreamDomain}
-	account.managed, err = a.managedAccount(ctx, connection)
-	if err != nil {
-		return account, err
-	}
+	account.managed = managed
 	if account.Name.Namespace != a.Owner.GetNamespace() && account.copiesLogin() {
 		return account, a.refuseLogin(connection)
 	}
@@ -180,11 +196,15 @@ func (a Access) managedAccount(
 }
 
 // accountOf returns the account of the unrestricted user that has the Secret, or zero. It returns a problem while that
-// user is not Ready, because the Job would otherwise get the user's own login.
+// user is not Ready, because the Job would otherwise get the user's own login. For a user of a system account, it
+// returns errSystemAccount.
 func accountOf(users []authv1beta1.NatsUser, secret string) (authv1beta1.AccountReference, error) {
 	var problem error
 	for _, user := range users {
 		userSecret := cmp.Or(user.Status.SecretRef.Name, keys.CredentialsOf(&user).Name)
+		if userSecret == secret && user.Spec.AccountRef.Kind == authv1beta1.KindNatsSystemAccount {
+			return authv1beta1.AccountReference{}, errSystemAccount
+		}
 		if userSecret != secret || !isUnrestricted(user.Spec) {
 			continue
 		}

@@ -23,16 +23,7 @@ func (a Access) DamagedReplicas(
 	ctx context.Context, account Account,
 ) (damaged map[string][]string, suspected []string, err error) {
 	damaged = map[string][]string{}
-	namespaces := sets.New(account.Name.Namespace)
-	for _, server := range account.settings.Servers {
-		host := strings.TrimSuffix(hostOf(server), ".svc")
-		if labels := strings.Split(host, "."); len(labels) > 1 {
-			namespaces.Insert(labels[len(labels)-1])
-		}
-	}
-
-	namespaces.Delete("")
-	for namespace := range namespaces {
+	for _, namespace := range serverNamespaces(account.Name.Namespace, account.settings.Servers) {
 		var list clusterv1beta1.NatsClusterList
 		err := a.Live.List(ctx, &list, client.InNamespace(namespace))
 		if err != nil && !apierrors.IsForbidden(err) && !meta.IsNoMatchError(err) {
@@ -47,6 +38,18 @@ func (a Access) DamagedReplicas(
 	}
 	slices.Sort(suspected)
 	return damaged, suspected, nil
+}
+
+// serverNamespaces returns the namespace of a connection, and those that its servers' host names have.
+func serverNamespaces(own string, servers []string) []string {
+	namespaces := sets.New(own)
+	for _, server := range servers {
+		host := strings.TrimSuffix(hostOf(server), ".svc")
+		if labels := strings.Split(host, "."); len(labels) > 1 {
+			namespaces.Insert(labels[len(labels)-1])
+		}
+	}
+	return sets.List(namespaces.Delete(""))
 }
 
 func suspectedIDs(listed []clusterv1beta1.DamagedStream) (ids []string) {

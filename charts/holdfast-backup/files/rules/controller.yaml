@@ -44,6 +44,10 @@
 - apiGroups: [nats.mikluko.io]
   resources: [natsconnections, natsreferencegrants]
   verbs: [get, list]
+# The system accounts, whose logins no Job gets.
+- apiGroups: [nats.mikluko.io]
+  resources: [natsoperatortrusts]
+  verbs: [list]
 # The streams whose replicas differ, and whether this cluster runs their servers.
 - apiGroups: [cluster.nats.mikluko.io]
   resources: [natsclusters]
