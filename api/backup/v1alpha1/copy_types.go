@@ -69,6 +69,24 @@ type HoldfastCopyStatus struct {
 	// comparison is the latest comparison of both sides.
 	// +optional
 	Comparison Comparison `json:"comparison,omitzero"`
+	// baseline lets a later HoldfastCopy between the same buckets skip the objects that have not changed since.
+	// +optional
+	Baseline CopyBaseline `json:"baseline,omitzero"`
+}
+
+// CopyBaseline has the times before which a comparison has checked the objects.
+type CopyBaseline struct {
+	// bucketID is the ID of the target in Garage.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	BucketID string `json:"bucketID,omitempty"`
+	// sourceTime is the time on the source's clock.
+	// +optional
+	SourceTime *metav1.Time `json:"sourceTime,omitempty"`
+	// targetTime is the time on Garage's clock.
+	// +optional
+	TargetTime *metav1.Time `json:"targetTime,omitempty"`
 }
 
 // Comparison counts objects by how the source and the target differ.

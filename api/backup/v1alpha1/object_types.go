@@ -107,7 +107,7 @@ type ObjectVersion struct {
 
 // ObjectResults counts what a restore has done with the selected objects.
 type ObjectResults struct {
-	// restored is the number of objects that the last Job has written.
+	// restored is the number of objects that were written. It leaves out those of a Job that was interrupted.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	Restored int64 `json:"restored,omitempty"`

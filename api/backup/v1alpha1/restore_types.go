@@ -140,7 +140,7 @@ type GarageTarget struct {
 	// +optional
 	Objects *ObjectSelection `json:"objects,omitempty"`
 	// onlyMissing restores only the objects whose keys the bucket does not have. It needs no acknowledgement, and clients
-	// can keep writing. It can still replace an upload of a missing key that is in progress at the same moment.
+	// can keep writing. A key that a client is uploading is left alone, and named in status.objects.failures.
 	// +optional
 	OnlyMissing bool `json:"onlyMissing,omitempty"`
 	// rename restores selected buckets under other names.

@@ -179,6 +179,13 @@ type HoldfastBackupScheduleStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=256
 	Path string `json:"path,omitempty"`
+	// destination is the one that lastVerified, runs, copies and held describe.
+	// +optional
+	Destination Destination `json:"destination,omitzero"`
+	// previous describes the runs from before the last change of the destination, the prefix or the password's Secret.
+	// A restore from this schedule does not find them, and retention does not delete them.
+	// +optional
+	Previous PreviousDestination `json:"previous,omitzero"`
 	// sources lists up to 256 NatsConnections and GarageClusters that the schedule covers.
 	// +optional
 	// +listType=atomic
@@ -199,6 +206,21 @@ type HoldfastBackupScheduleStatus struct {
 	// +kubebuilder:validation:MaxItems=128
 	Runs      []Run `json:"runs,omitempty"`
 	Inventory `json:",inline"`
+}
+
+// PreviousDestination has what a HoldfastRestore needs to reach a schedule's earlier runs.
+type PreviousDestination struct {
+	// destination is the value for spec.destination.
+	// +required
+	Destination Destination `json:"destination,omitzero"`
+	// path is the value for spec.path.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	Path string `json:"path,omitempty"`
+	// newestRun is the newest run there that has a verified copy.
+	// +required
+	NewestRun Run `json:"newestRun,omitzero"`
 }
 
 // SourceReference names a NatsConnection or a GarageCluster.

@@ -10,10 +10,14 @@ import (
 
 // copyIn copies the destination's bucket, which is the source of a HoldfastCopy, into the task's one Garage bucket.
 func (a *agent) copyIn(ctx context.Context) error {
+	source, err := buckets.Connect(ctx, *a.Destination.S3, a.Destination.Bucket)
+	if err != nil {
+		return failure.Wrap(task.SourceFailed, err)
+	}
 	cluster := a.Garage[0]
 	c := &buckets.Copy{
 		CopyOptions: a.Copy, Slots: a.slots, Done: &a.done, Total: &a.total, Bytes: &a.copied,
-		Source: buckets.Connect(ctx, *a.Destination.S3, a.Destination.Bucket), From: a.Destination.Bucket,
+		Source: source, From: a.Destination.Bucket,
 		Target: buckets.NewClient(ctx, cluster.S3), To: cluster.Buckets[0].As,
 	}
 
@@ -22,6 +26,7 @@ func (a *agent) copyIn(ctx context.Context) error {
 	if survey != nil {
 		survey.NotKept = c.NotKept(ctx)
 		a.result.Comparison = &survey.Comparison
+		a.result.Baseline = c.NextBaseline()
 	}
 	if failure.Reason(err) == task.WouldOverwrite {
 		target := task.Item{Kind: task.Bucket, Source: cluster.Source, Name: c.To}

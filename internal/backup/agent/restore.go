@@ -98,6 +98,9 @@ func (a *agent) countObjects(steps []*step) {
 	for _, s := range steps {
 		if bucket, ok := s.restorer.(*buckets.Restore); ok {
 			a.result.Add(bucket.Results())
+			if uploads := bucket.Uploads(); uploads != nil {
+				a.result.AddUploads(*uploads)
+			}
 		}
 	}
 }

@@ -1,12 +1,15 @@
 package buckets
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"io"
 	"iter"
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -37,6 +40,7 @@ type backup struct {
 	client *Client
 	draft  *repository.Draft
 	slots  Slots
+	window *window
 	item   repository.Item
 	entry  *repository.Copy
 	// unnoted has the stored objects that the entry does not list yet.
@@ -57,7 +61,7 @@ func (c *Client) Backup(
 	}
 	defer index.Close()
 
-	b := &backup{client: c, draft: draft, slots: slots, item: item, entry: draft.Entry(item)}
+	b := &backup{client: c, draft: draft, slots: slots, window: newWindow(), item: item, entry: draft.Entry(item)}
 	queue := make(chan pending, lookahead)
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.Go(func() error {
@@ -95,23 +99,27 @@ func (b *backup) record(ctx context.Context, queue <-chan pending, index *reposi
 	stored := 0
 	noted := time.Now()
 	for next := range queue {
-		object, exists := <-next
-		if !exists {
-			continue
+		// While finished transfers are waiting, a note would only hold up the next ones.
+		batch := maxNoteBatch
+		if len(next) == 0 {
+			batch = min(max(stored/noteFraction, minNoteBatch), maxNoteBatch)
 		}
-		err := index.Add(object)
-		if object.Run == b.draft.Run {
-			b.unnoted = append(b.unnoted, object)
-			stored++
-		}
-
-		batch := min(max(stored/noteFraction, minNoteBatch), maxNoteBatch)
+		var noteErr error
 		isDue := len(b.unnoted) >= batch || time.Since(noted) > maxNoteInterval
-		if err == nil && isDue && ctx.Err() == nil {
-			err = b.note(ctx)
+		if isDue && ctx.Err() == nil {
+			noteErr = b.note(ctx)
 			noted = time.Now()
 		}
-		if err != nil && ctx.Err() == nil {
+
+		var addErr error
+		if object, exists := <-next; exists {
+			addErr = index.Add(object)
+			if object.Run == b.draft.Run {
+				b.unnoted = append(b.unnoted, object)
+				stored++
+			}
+		}
+		if err := cmp.Or(noteErr, addErr); err != nil && ctx.Err() == nil {
 			return err
 		}
 	}
@@ -148,18 +156,9 @@ func (b *backup) scan(ctx context.Context, group *errgroup.Group, queue chan<- p
 		if err := cmp.Or(listErr, err); err != nil {
 			return err
 		}
-		next := make(pending, 1)
-		isBelowFile := b.trackKey(listed.Key)
-		if isUnchanged(earlier, listed) && !b.draft.MustExtend(earlier.Upkeep) {
-			next <- *earlier
-		} else {
-			err := b.slots.start(ctx, group, listed.Key, func() error {
-				defer close(next)
-				return b.store(ctx, listed, earlier, isBelowFile, next)
-			})
-			if err != nil {
-				return err
-			}
+		next, err := b.begin(ctx, group, listed, earlier)
+		if err != nil {
+			return err
 		}
 		select {
 		case queue <- next:
@@ -168,6 +167,27 @@ func (b *backup) scan(ctx context.Context, group *errgroup.Group, queue chan<- p
 		}
 	}
 	return nil
+}
+
+// begin inherits an unchanged object, or starts its transfer. It must be called for each key in order.
+func (b *backup) begin(
+	ctx context.Context, group *errgroup.Group, listed task.Object, earlier *task.Object,
+) (pending, error) {
+	next := make(pending, 1)
+	isBelowFile := b.trackKey(listed.Key)
+	if isUnchanged(earlier, listed) && !b.draft.MustExtend(earlier.Upkeep) {
+		next <- *earlier
+		return next, nil
+	}
+
+	if err := b.window.enter(ctx); err != nil {
+		return nil, err
+	}
+	return next, b.slots.start(ctx, group, weightOf(listed), listed.Key, func() error {
+		defer b.window.leave()
+		defer close(next)
+		return b.store(ctx, listed, earlier, isBelowFile, next)
+	})
 }
 
 // isUnchanged reports whether the stored version is current. The time counts, because new metadata keeps the ETag.
@@ -301,14 +321,30 @@ func (b *backup) trackKey(key string) (isBelowFile bool) {
 }
 
 func (b *backup) transfer(ctx context.Context, listed task.Object, isBelowFile bool, result pending) error {
-	object, body, err := b.client.get(ctx, b.item.Name, listed.Key)
+	if err := b.slots.reads.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	endRead := sync.OnceFunc(func() { b.slots.reads.Release(1) })
+	defer endRead()
+
+	object, download, err := b.client.get(ctx, b.item.Name, listed.Key)
 	if err != nil {
 		return err
 	}
-	if body == nil { // deleted since the listing
+	if download == nil { // deleted since the listing
 		return nil
 	}
-	defer body.Close()
+	defer download.Close()
+
+	var body io.Reader = download
+	if object.Size > 0 && object.Size <= smallSize { // the source need not wait for a distant destination
+		content := make([]byte, object.Size)
+		if _, err := io.ReadFull(download, content); err != nil {
+			return failure.Wrap(task.SourceFailed, err)
+		}
+		body = bytes.NewReader(content)
+		endRead()
+	}
 
 	// If the object has changed since the listing, this time is too old, and the next run copies the object again.
 	object.Run = b.draft.Run

@@ -7,7 +7,6 @@ package buckets
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"iter"
 	"net/http"
@@ -16,8 +15,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"golang.org/x/sync/errgroup"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
@@ -35,8 +32,9 @@ func NewClient(ctx context.Context, config task.S3) *Client {
 }
 
 // Connect is like NewClient, for a service whose region may be unknown.
-func Connect(ctx context.Context, config task.S3, bucket string) *Client {
-	return &Client{s3client.Connect(ctx, config, bucket, "")}
+func Connect(ctx context.Context, config task.S3, bucket string) (*Client, error) {
+	client, err := s3client.Connect(ctx, config, bucket, "")
+	return &Client{client}, err
 }
 
 // list is like listUnordered, but fails unless the keys ascend.
@@ -186,6 +184,35 @@ func (c *Client) digest(ctx context.Context, bucket, key string) (task.Object, e
 	return object, failure.Wrap(task.SourceFailed, err)
 }
 
+// readAhead yields the same objects, and lets their listing run a page ahead of the caller.
+func readAhead(
+	ctx context.Context, list func(context.Context) iter.Seq2[task.Object, error],
+) iter.Seq2[task.Object, error] {
+	type listed struct {
+		object task.Object
+		err    error
+	}
+	return func(yield func(task.Object, error) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		queue := make(chan listed, listedAhead)
+		go func() {
+			defer close(queue)
+			for object, err := range list(ctx) {
+				queue <- listed{object: object, err: err}
+			}
+		}()
+
+		wantsMore := true
+		for next := range queue { // after the caller has stopped, this waits for the listing to end
+			wantsMore = wantsMore && yield(next.object, next.err)
+			if !wantsMore {
+				cancel()
+			}
+		}
+		cancel()
+	}
+}
+
 // A cursor looks up ascending keys in a sorted sequence of objects.
 type cursor struct {
 	next    func() (task.Object, error, bool)
@@ -213,69 +240,6 @@ func (c *cursor) find(key string) (object task.Object, found bool, err error) {
 		c.count++
 	}
 	return c.current, c.current.Key == key, nil
-}
-
-const (
-	// A small object occupies one slot, and any other transfer largeWeight slots.
-	largeWeight = repository.SmallTransfers / repository.Transfers
-	// smallSize keeps the buffers of several small objects below that of the large one whose slots they share.
-	smallSize = 1 << 20
-)
-
-// Slots limits the transfers of all buckets together, and with them the agent's memory.
-type Slots struct {
-	free *semaphore.Weighted
-	// remembered counts the entries of indexes that restores keep in memory.
-	remembered *semaphore.Weighted
-}
-
-// NewSlots returns the slots of one agent.
-func NewSlots() Slots {
-	return Slots{free: semaphore.NewWeighted(repository.SmallTransfers), remembered: semaphore.NewWeighted(maxRemembered)}
-}
-
-// start runs a transfer in the group, as soon as fewer than repository.Transfers are running.
-func (s Slots) start(ctx context.Context, group *errgroup.Group, key string, transfer func() error) error {
-	return s.occupy(ctx, group, largeWeight, key, transfer)
-}
-
-// startBySize is like start, but runs more small transfers at a time. A backup leaves that capacity to the clients.
-func (s Slots) startBySize(
-	ctx context.Context, group *errgroup.Group, object task.Object, transfer func() error,
-) error {
-	return s.occupy(ctx, group, weightOf(object), object.Key, transfer)
-}
-
-// run is like startBySize, but returns the transfer's result.
-func (s Slots) run(ctx context.Context, object task.Object, transfer func() error) error {
-	if err := s.free.Acquire(ctx, weightOf(object)); err != nil {
-		return err
-	}
-	defer s.free.Release(weightOf(object))
-	return transfer()
-}
-
-func weightOf(object task.Object) int64 {
-	if object.Size > smallSize {
-		return largeWeight
-	}
-	return 1
-}
-
-func (s Slots) occupy(
-	ctx context.Context, group *errgroup.Group, weight int64, key string, transfer func() error,
-) error {
-	if err := s.free.Acquire(ctx, weight); err != nil {
-		return err
-	}
-	group.Go(func() error {
-		defer s.free.Release(weight)
-		if err := transfer(); err != nil {
-			return fmt.Errorf("object %q: %w", key, err)
-		}
-		return nil
-	})
-	return nil
 }
 
 // partSize is the size above which an object is uploaded in parts, each of which is buffered.

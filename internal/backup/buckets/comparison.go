@@ -46,9 +46,24 @@ func (r *Restore) hasOnlyCopiedObjects(ctx context.Context, count int64) bool {
 		if existing == nil {
 			return nil
 		}
-		return r.checkContent(ctx, object)
+		return outlast(ctx, func() error { return r.checkContent(ctx, object) })
 	})
 	return err == nil
+}
+
+// outlast repeats a comparison during an outage, but not because of a difference.
+func outlast(ctx context.Context, compare func() error) (err error) {
+	hasFailed := false
+	_ = failure.Retry(ctx, func() error {
+		err = compare()
+		isFirstBreak := errors.Is(err, errUnreadable) && !hasFailed // an outage can begin during a download
+		hasFailed = true
+		if failure.IsOutage(err) || isFirstBreak {
+			return err
+		}
+		return nil
+	})
+	return err
 }
 
 // checkAdded compares the headers of a new object, unless the target has just returned the same ones for another. One

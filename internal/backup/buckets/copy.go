@@ -34,6 +34,8 @@ type Copy struct {
 	Done, Total, Bytes *atomic.Int64
 
 	equal equalPairs
+	// next is the baseline of the last comparison.
+	next task.Baseline
 }
 
 // Run compares, copies and compares again. It returns the last comparison, or nil if that has failed.
@@ -78,8 +80,14 @@ func (c *Copy) Run(ctx context.Context) (*overwrite.Survey, error) {
 
 func (c *Copy) compare(ctx context.Context, probesMissing bool) (*overwrite.Survey, error) {
 	readOnly := &pass{Copy: c, probesMissing: probesMissing}
-	return readOnly.run(ctx)
+	readOnly.next.begin(ctx, c)
+	survey, err := readOnly.run(ctx)
+	c.next = readOnly.next.Baseline
+	return survey, err
 }
+
+// NextBaseline returns the baseline of the comparison that Run has returned.
+func (c *Copy) NextBaseline() task.Baseline { return c.next }
 
 // normalizeAndCompare reports whether two objects are the same, after it has removed from both the headers that may
 // differ. It reads the content only if the ETags do not show that it is the same.

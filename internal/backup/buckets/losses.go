@@ -30,6 +30,8 @@ type losses struct {
 	mutex      sync.Mutex
 	count      int
 	unreadable atomic.Int64
+	// retriedInVain leaves out the objects that were refused at once, which cost no time.
+	retriedInVain atomic.Int64
 	// named has the first task.MaxFailedObjects, without their bucket.
 	named []task.FailedObject
 	first error
@@ -72,18 +74,21 @@ func causeOf(err error) string {
 	return msgfmt.Because(fmt.Sprint(failure.Status(err), " ", reply.ErrorCode()), reply.ErrorMessage())
 }
 
-// retry is like failure.Retry. After maxUnreadable losses it retries only the errors of the destination, to leave time
-// for the rest.
+// retry is like failure.Retry. After maxUnreadable objects that were retried in vain, it retries only the errors of the
+// destination, to leave time for the rest.
 func (l *losses) retry(ctx context.Context, attempt func() error) (err error) {
+	attempts := 0
 	_ = failure.Retry(ctx, func() error {
+		attempts++
 		err = attempt()
-		l.mutex.Lock()
-		defer l.mutex.Unlock()
-		if failure.Reason(err) != task.DestinationFailed && l.count >= maxUnreadable {
+		if failure.Reason(err) != task.DestinationFailed && l.retriedInVain.Load() >= maxUnreadable {
 			return nil
 		}
 		return err
 	})
+	if err != nil && attempts > 1 {
+		l.retriedInVain.Add(1)
+	}
 	return err
 }
 

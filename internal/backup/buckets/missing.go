@@ -5,22 +5,37 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
+	"sync"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/overwrite"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
-// errExists ends an upload whose key a client has written since the listing.
-var errExists = errors.New("the key exists")
+var (
+	// errExists ends an upload whose key a client has written since the listing.
+	errExists = errors.New("the key exists")
+	// errDeferred leaves a key to the next Job. See task.Uploads.
+	errDeferred = errors.New("the controller has yet to inspect the key")
+
+	errUploading = failure.Final(failure.New(task.Differs,
+		"a client is uploading it. If that upload was abandoned, restore the key without --only-missing"))
+)
 
 // restoreIfMissing uploads an object unless the target has its key, and reports whether the target now has the upload.
 //
-// Garage has no conditional write. The last check precedes the request that makes the object visible, so only a
-// client's upload that has begun before the restore's and has not ended at that check can be lost.
+// Garage has no conditional write, and keeps the version of a key whose upload has begun last. The restore therefore
+// leaves a key alone while a client uploads it. The last check precedes the request that makes the object visible.
 func (r *Restore) restoreIfMissing(ctx context.Context, object task.Object, existing *task.Object) (bool, error) {
-	if existing != nil {
+	uploads := r.Target.Uploads
+	switch {
+	case existing != nil:
 		return false, nil
+	case uploads != nil && object.Key > uploads.Until:
+		return false, errDeferred
+	case uploads != nil && slices.Contains(uploads.Running, object.Key):
+		return false, errUploading
 	}
 
 	var err error
@@ -43,10 +58,18 @@ func (r *Restore) restoreIfMissing(ctx context.Context, object task.Object, exis
 	return r.hasUpload(ctx, object)
 }
 
+// checkAbsent looks for uploads before it looks for the object, so that one which finishes in between is noticed.
 func (r *Restore) checkAbsent(ctx context.Context, object task.Object) error {
+	isUploading, err := r.multipart.has(ctx, r.Client, r.Target.As, object.Key)
+	if err != nil {
+		return failure.Wrap(task.SourceFailed, err)
+	}
 	existing, err := r.Client.head(ctx, r.Target.As, object.Key)
-	if existing != nil {
+	switch {
+	case existing != nil:
 		return errExists
+	case isUploading:
+		return errUploading
 	}
 	return err
 }
@@ -66,4 +89,29 @@ func (r *Restore) hasUpload(ctx context.Context, object task.Object) (bool, erro
 		return false, failure.Final(otherHeaders(*current, object))
 	}
 	return true, nil
+}
+
+// deferredKeys has the lowest task.MaxInspected of the keys that are left to the next Job, in order.
+type deferredKeys struct {
+	mutex sync.Mutex
+	keys  []string
+}
+
+func (d *deferredKeys) add(key string) {
+	d.mutex.Lock()
+	defer d.mutex.Unlock()
+	i, _ := slices.BinarySearch(d.keys, key)
+	d.keys = slices.Insert(d.keys, i, key)
+	d.keys = d.keys[:min(len(d.keys), task.MaxInspected)]
+}
+
+// Uploads returns task.Target.Uploads with the keys that Apply has left to the next Job, or nil.
+func (r *Restore) Uploads() *task.Uploads {
+	if r.Target.Uploads == nil {
+		return nil
+	}
+	uploads := *r.Target.Uploads
+	uploads.Next = r.deferred.keys
+	uploads.HasDeferred = len(uploads.Next) > 0
+	return &uploads
 }

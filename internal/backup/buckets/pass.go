@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"hash/maphash"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,7 +20,8 @@ import (
 // A pass compares every key of both buckets. If it writes, it removes the differences instead of counting them.
 //
 // A listing has no headers or metadata, so a key that both buckets have needs a request on each side. Later passes of
-// the same Copy repeat those requests only if either listing has changed for that key.
+// the same Copy repeat those requests only if either listing has changed for that key, and a later Copy only if its
+// baseline does not cover the key.
 type pass struct {
 	*Copy
 	survey overwrite.Survey
@@ -32,6 +34,8 @@ type pass struct {
 	seen []uint64
 	// hasMatchedAll is true if the scan of the source has met every key of the target.
 	hasMatchedAll bool
+	// next stays zero in a pass that writes.
+	next nextBaseline
 }
 
 // listedAhead is how many keys the listings can be ahead of the comparisons, which thus continue during the request
@@ -78,12 +82,15 @@ func (p *pass) handleAll(ctx context.Context, queue <-chan listedKey) {
 		}
 		if err := p.failed.retry(ctx, func() error { return p.handle(ctx, listed) }); err != nil {
 			p.failed.record(listed.key, err)
+			p.next.exclude(listed)
 		}
 	}
 }
 
 func (p *pass) scanSource(ctx context.Context, visit func(listedKey)) error {
-	targets := newCursor(p.Target.list(ctx, p.To, ""))
+	targets := newCursor(readAhead(ctx, func(ctx context.Context) iter.Seq2[task.Object, error] {
+		return p.Target.list(ctx, p.To, "")
+	}))
 	defer targets.stop()
 	highest := ""
 	matched := 0
@@ -135,6 +142,9 @@ func (p *pass) handle(ctx context.Context, listed listedKey) error {
 	if err != nil {
 		return failure.Wrap(task.SourceFailed, err)
 	}
+	if !isSame {
+		p.next.exclude(listed)
+	}
 	if !p.writes {
 		p.survey.Count(source, target, isSame)
 		return nil
@@ -151,7 +161,7 @@ func (p *pass) inspect(ctx context.Context, listed listedKey) (source, target *t
 	if listed.isMissing && !p.probesMissing {
 		return listed.source, nil, false, nil
 	}
-	if p.equal.has(listed) {
+	if p.equal.has(listed) || (!p.CompareContent && isCovered(p.Baseline, listed)) {
 		inSeconds := *listed.target // as in the reply to a request, with which the user's consent is compared
 		inSeconds.Modified = inSeconds.Modified.Truncate(time.Second)
 		return listed.source, &inSeconds, true, nil

@@ -3,6 +3,7 @@ package buckets
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 
@@ -36,6 +37,9 @@ type Restore struct {
 	isCompared, isApplied bool
 	// confirmed is the last object whose headers the target has returned unchanged.
 	confirmed atomic.Pointer[task.Object]
+	// multipart and deferred serve task.Target.OnlyMissing.
+	multipart multipartUploads
+	deferred  deferredKeys
 }
 
 // Conflicts returns the target if the restore needs an acknowledgement that it lacks, or nil. The target has the
@@ -92,6 +96,8 @@ func (r *Restore) Apply(ctx context.Context) error {
 	err := r.eachWithRetries(ctx, func(ctx context.Context, object task.Object, existing *task.Object) error {
 		isWritten, err := write(ctx, object, existing)
 		switch {
+		case errors.Is(err, errDeferred):
+			r.deferred.add(object.Key)
 		case err != nil:
 			return err
 		case isWritten:
@@ -139,7 +145,7 @@ func (r *Restore) ReadBack(ctx context.Context) (int64, error) {
 		if existing == nil && r.isApplied {
 			err = r.differing.retry(ctx, func() error { return r.uploadAgain(ctx, object) })
 		} else {
-			err = r.checkListed(ctx, object, existing)
+			err = outlast(ctx, func() error { return r.checkListed(ctx, object, existing) })
 		}
 		if err == nil {
 			found.Add(1)
@@ -213,7 +219,9 @@ func (r *Restore) each(ctx context.Context, visit visitor) error {
 			if found {
 				existing = &listed
 			}
-			err = r.Slots.startBySize(ctx, group, object, func() error { return visit(ctx, object, existing) })
+			err = r.Slots.start(ctx, group, weightInGarage(object), object.Key, func() error {
+				return visit(ctx, object, existing)
+			})
 			if err != nil {
 				return err
 			}
@@ -252,5 +260,6 @@ func (r *Restore) upload(
 	}
 	defer body.Close()
 	upload := r.Client.upload(r.Target.As, object, func() error { return check(ctx, object) })
+	upload.IsMarked = r.Target.OnlyMissing
 	return write(ctx, upload, body)
 }

@@ -79,7 +79,7 @@ func (v Verification) scan(ctx context.Context, group *errgroup.Group, found *fi
 		}
 
 		reading.Add(1)
-		err = v.Slots.start(ctx, group, object.Key, func() error {
+		err = v.Slots.start(ctx, group, weightOf(object), object.Key, func() error {
 			defer reading.Done()
 			err := failure.Retry(ctx, func() error {
 				return v.Repository.Download(ctx, v.Item.ObjectPath(object), object.Digest, io.Discard)

@@ -39,8 +39,13 @@ func (c *copyIn) summary() string {
 	return fmt.Sprintf("Both buckets are equal (objects: %d).", c.object.Status.Comparison.Same)
 }
 
-// isSuperseded looks for a later copy between the same buckets that has completed.
+// isSuperseded is true for a dry run and a refused copy, which have changed nothing. Otherwise it looks for a later
+// copy between the same buckets that has completed.
 func (c *copyIn) isSuperseded(ctx context.Context) bool {
+	if c.object.Spec.DryRun || c.Status.Failure.Reason == v1alpha1.ReasonNoRoom {
+		return true
+	}
+
 	var list v1alpha1.HoldfastCopyList
 	// Without the list, the failure stays reported.
 	_ = c.Client.List(ctx, &list, client.InNamespace(c.object.Namespace), client.UnsafeDisableDeepCopy)
@@ -95,6 +100,10 @@ func (c *copyIn) step(ctx context.Context) error {
 	}
 
 	status.Comparison = convertComparison(result.Comparison)
+	if result.Comparison != nil && status.Baseline.BucketID != "" {
+		status.Baseline.SourceTime = timeOf(result.Baseline.Source)
+		status.Baseline.TargetTime = timeOf(result.Baseline.Target)
+	}
 	if len(result.Conflicts) > 0 {
 		status.Phase = v1alpha1.PhaseBlocked
 		status.Conflicts = convertItems(result.Conflicts, 1)
@@ -114,7 +123,35 @@ func (c *copyIn) addTarget(ctx context.Context, t *task.Task) error {
 		t.Copy.Until = ptr.Deref(shown.LastWrite, metav1.Time{}).Time
 		t.Copy.Extra = shown.Extra
 	}
-	return c.AddCopyTarget(ctx, t, spec.BucketName)
+	bucketID, err := c.AddCopyTarget(ctx, t, spec.BucketName)
+	if err != nil {
+		return err
+	}
+
+	baseline := c.findBaseline(ctx, bucketID)
+	c.object.Status.Baseline = baseline
+	if baseline.SourceTime != nil && baseline.TargetTime != nil {
+		t.Copy.Baseline = task.Baseline{Source: baseline.SourceTime.Time, Target: baseline.TargetTime.Time}
+	}
+	return nil
+}
+
+// findBaseline returns the baseline of the latest comparison between the same buckets, or one without times.
+func (c *copyIn) findBaseline(ctx context.Context, bucketID string) v1alpha1.CopyBaseline {
+	var list v1alpha1.HoldfastCopyList
+	// Without the list, the Job compares every object.
+	_ = c.Client.List(ctx, &list, client.InNamespace(c.object.Namespace), client.UnsafeDisableDeepCopy)
+	source := c.object.Spec.Source
+	latest := v1alpha1.CopyBaseline{BucketID: bucketID}
+	for _, other := range append(list.Items, *c.object) {
+		found := other.Status.Baseline
+		hasSameSource := other.Spec.Source.Endpoint == source.Endpoint && other.Spec.Source.Bucket == source.Bucket
+		isLater := latest.SourceTime == nil || latest.SourceTime.Before(found.SourceTime)
+		if hasSameSource && found.BucketID == bucketID && isLater {
+			latest = *found.DeepCopy()
+		}
+	}
+	return latest
 }
 
 func convertComparison(c *task.Comparison) v1alpha1.Comparison {

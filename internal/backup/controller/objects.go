@@ -54,13 +54,6 @@ func restoresOnlyObjects(spec v1alpha1.HoldfastRestoreSpec) bool {
 	return len(routes) > 0 && lists.All(routes, isNarrowed)
 }
 
-// wholeBuckets returns the target without its choice of objects.
-func wholeBuckets(target v1alpha1.GarageTarget) v1alpha1.GarageTarget {
-	target.Objects = nil
-	target.OnlyMissing = false
-	return target
-}
-
 // lossOf returns what the overwrite of a conflict discards.
 func lossOf(spec v1alpha1.HoldfastRestoreSpec, conflict v1alpha1.Item) loss.Item {
 	selectsObjects := len(spec.Garage) > 0 &&

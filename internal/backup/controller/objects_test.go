@@ -25,7 +25,7 @@ func restoreOf(t *testing.T, fields string) *v1alpha1.HoldfastRestore {
 	return object
 }
 
-func TestACorrectedSelectionSupersedesOnlyARestoreThatChangedNothing(t *testing.T) {
+func TestOnlyARestoreThatMayHaveWrittenNeedsARepeat(t *testing.T) {
 	const data = "buckets: {include: [data]}, "
 	const first, corrected = data + "objects: {keys: [typo]}", data + "objects: {keys: [key]}, onlyMissing: true"
 	scheme := runtime.NewScheme()
@@ -39,7 +39,8 @@ func TestACorrectedSelectionSupersedesOnlyARestoreThatChangedNothing(t *testing.
 	}{
 		"a mistyped key":     {v1alpha1.PhaseFailed, v1alpha1.ReasonNothingSelected, corrected, true},
 		"an ambiguous run":   {v1alpha1.PhaseFailed, v1alpha1.ReasonRunAmbiguous, corrected, true},
-		"another bucket":     {v1alpha1.PhaseFailed, v1alpha1.ReasonNothingSelected, "buckets: {include: [b]}", false},
+		"another bucket":     {v1alpha1.PhaseFailed, v1alpha1.ReasonNothingSelected, "buckets: {include: [b]}", true},
+		"too little room":    {v1alpha1.PhaseFailed, v1alpha1.ReasonNoRoom, corrected, true},
 		"an interrupted Job": {v1alpha1.PhaseFailed, v1alpha1.ReasonInterrupted, corrected, false},
 		"a refused object":   {v1alpha1.PhasePartial, v1alpha1.ReasonSourceFailed, corrected, false},
 		"a repeat":           {v1alpha1.PhasePartial, v1alpha1.ReasonSourceFailed, first, true},
@@ -48,6 +49,11 @@ func TestACorrectedSelectionSupersedesOnlyARestoreThatChangedNothing(t *testing.
 		failed.Status.Phase = c.phase
 		failed.Status.Failure.Reason = c.reason
 		failed.Status.FinishedAt = timeOf(now)
+		failed.Status.Job.Serial = 1
+		if c.reason != v1alpha1.ReasonNothingSelected && c.reason != v1alpha1.ReasonRunAmbiguous { // these end the first Job
+			failed.Status.ContentsSecretRef.Name = "contents"
+			failed.Status.Job.Serial++
+		}
 		later := restoreOf(t, c.later)
 		later.Status.Phase = v1alpha1.PhaseCompleted
 		later.Status.StartedAt = timeOf(now.Add(time.Minute))

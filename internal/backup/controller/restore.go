@@ -38,6 +38,8 @@ type restore struct {
 	object *v1alpha1.HoldfastRestore
 	// filled has the clusters in which the task that is being prepared writes whole buckets.
 	filled []*sources.Cluster
+	// uploads is what the earlier Jobs have reported about running uploads.
+	uploads []task.Uploads
 }
 
 func (c *Controller) startRestore(s *resource.Session, object *v1alpha1.HoldfastRestore) resource.Handler {
@@ -67,18 +69,29 @@ func (r *restore) summary() string {
 	return message
 }
 
-// isSuperseded looks for a later restore of the same targets that has completed.
+// hasChangedNothing reports whether a restore has failed before any of its Jobs could write, or was refused by the
+// first that could.
+func (r *restore) hasChangedNothing() bool {
+	const inspectionAndRestore = 2
+	refusals := []string{v1alpha1.ReasonWouldOverwrite, v1alpha1.ReasonNoRoom, owner.ReasonOwnedByOtherCluster}
+	job := r.Status.Job
+	wasRefused := r.Status.Phase == v1alpha1.PhaseFailed && slices.Contains(refusals, r.Status.Failure.Reason) &&
+		job.Serial == inspectionAndRestore && job.Interruptions == 0
+	hasChosen := r.object.Status.ContentsSecretRef.Name != ""
+	return r.object.Spec.DryRun || !hasChosen || wasRefused
+}
+
+// isSuperseded is true if the restore has changed nothing. Otherwise it looks for a later restore of the same targets
+// that has completed.
 func (r *restore) isSuperseded(ctx context.Context) bool {
+	if r.hasChangedNothing() {
+		return true
+	}
+
 	var list v1alpha1.HoldfastRestoreList
 	// Without the list, the failure stays reported.
 	_ = r.Client.List(ctx, &list, client.InNamespace(r.object.Namespace), client.UnsafeDisableDeepCopy)
-	// A restore that could not choose its copies or objects has changed nothing, and its correction selects others.
-	undecided := []string{v1alpha1.ReasonNothingSelected, v1alpha1.ReasonRunAmbiguous}
-	wasUndecided := r.Status.Phase == v1alpha1.PhaseFailed && slices.Contains(undecided, r.Status.Failure.Reason)
 	targets := func(spec v1alpha1.HoldfastRestoreSpec) string {
-		if wasUndecided {
-			spec.Garage = lists.Map(spec.Garage, wholeBuckets)
-		}
 		return digest.Of([]any{spec.ScheduleName, spec.Path, spec.NATS, spec.Garage})
 	}
 	return slices.ContainsFunc(list.Items, func(other v1alpha1.HoldfastRestore) bool {
@@ -255,6 +268,7 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 		return err
 	}
 
+	r.uploads = found.Uploads
 	job.Operation = task.Restore
 	job.Complete = func(ctx context.Context, t *task.Task) error { return r.addTargets(ctx, t, routes) }
 	before := r.Status.Job
@@ -265,7 +279,8 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 
 	settlements := settlementsOf(routes, result)
 	isBlocked := result.Failure != nil && result.Failure.Reason == task.WouldOverwrite
-	if !isBlocked {
+	isContinued := !isBlocked && !wasStopped(result) && result.HasDeferred()
+	if !isBlocked && !isContinued {
 		err = r.restoreSettings(ctx, routes, result, found.Runs)
 	}
 	if err == nil {
@@ -275,6 +290,9 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 		return r.readResultAgain(ctx, before, err)
 	}
 
+	if isContinued {
+		return r.continueAfterInspection(ctx, found, result, before)
+	}
 	if isBlocked {
 		r.Status.Job.Interruptions = before.Interruptions // the next Job still resumes
 		if result.Begun {
@@ -288,7 +306,7 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 		result.Failure = &task.Failure{Reason: task.RunNotFound, Message: task.Problems(found.Missing)}
 	}
 
-	r.object.Status.Objects = convertObjectResults(result.ObjectResults)
+	r.recordObjects(result.ObjectResults)
 	r.recordItems(r.warnOfWithheld(result.Items))
 	r.recordFailure(result)
 	r.finish(len(result.Items) > 0)
@@ -429,7 +447,12 @@ func (r *restore) resolve(ctx context.Context, t *task.Task, route route) (func(
 		} else {
 			issued, err = cluster.JobKeys(ctx, route.source, buckets, true /* write */)
 		}
-		t.Garage = append(t.Garage, issued...)
+		if err == nil && route.onlyMissing {
+			err = cluster.InspectUploads(ctx, issued, buckets, r.uploads)
+		}
+		if err == nil {
+			t.Garage = append(t.Garage, issued...)
+		}
 		return err
 	}, nil
 }

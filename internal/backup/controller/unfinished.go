@@ -53,6 +53,8 @@ func settlementsOf(routes []route, result *task.Result) (all []settlement) {
 				outcomes[target.As] = sources.Finished
 			case isWritten && route.onlyMissing && lacksOnlyNamedObjects(result, item):
 				outcomes[target.As] = sources.NoWorse
+			case isDeferred(result, route.source, target.As) && (item.Kept > 0 || result.Restored == 0):
+				outcomes[target.As] = sources.NoWorse
 			case isWritten:
 				outcomes[target.As] = sources.Unfinished
 			case !wasUnavailable:

@@ -31,6 +31,7 @@ var (
 	// gateOverwrite waits for consent to the overwrites and other effects in status.conflicts.
 	gateOverwrite = wait.Gate{Name: "OverwriteAccepted", Reason: v1alpha1.ReasonWouldOverwrite}
 	// gateSucceeded waits for the user to repeat or delete a backup or a restore of theirs that has failed or is partial.
+	// A restore that has changed nothing does not wait.
 	gateSucceeded = wait.Gate{Name: "RunSucceeded", Reason: "Failed"}
 	// gateLastBackup waits for a backup to succeed after the schedule's last one has failed or was partial.
 	gateLastBackup = wait.Gate{Name: "LastBackupSucceeded", Reason: "LastBackupFailed"}

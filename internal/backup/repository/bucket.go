@@ -51,8 +51,9 @@ func openBucket(ctx context.Context, destination task.Destination) (*bucketStore
 	}
 	b := &bucketStore{bucket: destination.Bucket, asOf: destination.AsOf.Truncate(time.Second)}
 	b.prefix = asPrefix(destination.Path)
-	b.client = s3client.Connect(ctx, *destination.S3, b.bucket, b.prefix, s3client.WithRetries)
-	return b, nil
+	var err error
+	b.client, err = s3client.Connect(ctx, *destination.S3, b.bucket, b.prefix, s3client.WithRetries)
+	return b, err
 }
 
 func asPrefix(folder string) string {

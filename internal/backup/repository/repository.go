@@ -103,7 +103,11 @@ var encryptedCatalog = regexp.MustCompile(`^[0-9a-v]{26}$`)
 
 // checkKey fails if the folder has runs, but none under this key. They would otherwise look like an empty repository.
 func (r *Repository) checkKey(ctx context.Context) error {
-	names, err := r.files.list(ctx, "")
+	var names []string
+	err := failure.Retry(ctx, func() (err error) {
+		names, err = r.files.list(ctx, "")
+		return err
+	})
 	switch {
 	case err != nil:
 		return err

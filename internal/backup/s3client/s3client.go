@@ -18,19 +18,16 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
 	"github.com/aws/aws-sdk-go-v2/aws/ratelimit"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
-	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
-	awsconfig "github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"github.com/rclone/rclone/fs"
 	"github.com/rclone/rclone/fs/fshttp"
 
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
@@ -43,6 +40,8 @@ const (
 	maxErrorBytes = 64 << 10
 	// maxAttempts is how often WithRetries sends a request.
 	maxAttempts = 4
+	// connectTimeout lets a request that an outage has swallowed be repeated soon after that has ended.
+	connectTimeout = 15 * time.Second
 )
 
 // New returns a client that sends each request once. It makes no request.
@@ -50,30 +49,37 @@ func New(ctx context.Context, config task.S3, options ...func(*s3.Options)) *s3.
 	config.Region = cmp.Or(config.Region, defaultRegion)
 	return s3.New(s3.Options{
 		BaseEndpoint: &config.Endpoint, Region: config.Region, UsePathStyle: !config.VirtualHosted,
-		Credentials:  credentialsOf(ctx, config),
 		Retryer:      aws.NopRetryer{},
 		HTTPClient:   redactor{newHTTPClient(ctx, config)},
 		HTTPSignerV4: newSigner(),
 		// Many services refuse the checksums that the SDK adds by default.
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
-	}, options...)
+	}, append(options, withCredentials(ctx, config))...)
 }
 
 // Connect is like New. If config has no region, it lists one key with the prefix, and uses the region that the service
-// names in its refusal. Any other failure is left to the caller's first request.
-func Connect(ctx context.Context, config task.S3, bucket, prefix string, options ...func(*s3.Options)) *s3.Client {
+// names in its refusal. It fails only after an outage, and leaves any other failure to the caller's first request.
+func Connect(
+	ctx context.Context, config task.S3, bucket, prefix string, options ...func(*s3.Options),
+) (*s3.Client, error) {
 	client := New(ctx, config, options...)
 	if config.Region != "" {
-		return client
+		return client, nil
 	}
 
 	settings := client.Options()
 	finder := &regionFinder{next: settings.HTTPClient}
 	probe := &s3.ListObjectsInput{Bucket: &bucket, Prefix: &prefix, MaxKeys: new(int32(1))}
-	_, _ = client.ListObjects(ctx, probe, WithRetries, func(o *s3.Options) { o.HTTPClient = finder })
+	err := failure.Retry(ctx, func() error {
+		_, err := client.ListObjects(ctx, probe, func(o *s3.Options) { o.HTTPClient = finder })
+		if !failure.IsOutage(err) {
+			return nil
+		}
+		return err
+	})
 	settings.Region = cmp.Or(finder.region, settings.Region)
-	return s3.New(settings)
+	return s3.New(settings), err
 }
 
 // A regionFinder reads the region from a refusal, because the SDK's errors do not have it.
@@ -119,6 +125,7 @@ func (r redactor) Do(request *http.Request) (*http.Response, error) {
 func newHTTPClient(ctx context.Context, config task.S3) *http.Client {
 	ctx, settings := fs.AddConfig(ctx)
 	settings.HTTPProxy = config.Proxy
+	settings.ConnectTimeout = fs.Duration(connectTimeout)
 	return fshttp.NewClientCustom(ctx, func(transport *http.Transport) {
 		transport.DisableCompression = true
 		transport.MaxIdleConns = Connections
@@ -130,44 +137,8 @@ func newHTTPClient(ctx context.Context, config task.S3) *http.Client {
 	})
 }
 
-// credentialsOf returns the keys in config, or those of the Pod. A failure to find these fails each request.
-func credentialsOf(ctx context.Context, config task.S3) aws.CredentialsProvider {
-	if !config.PodIdentity {
-		return credentials.NewStaticCredentialsProvider(config.AccessKeyID, config.SecretAccessKey, "")
-	}
-
-	found, err := awsconfig.LoadDefaultConfig(ctx,
-		awsconfig.WithDefaultRegion(config.Region), awsconfig.WithHTTPClient(newLoginClient(config)))
-	if err != nil {
-		return aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return aws.Credentials{}, err })
-	}
-	return found.Credentials
-}
-
-// newLoginClient returns the client that fetches the Pod's credentials. It also trusts the public roots, because STS
-// can be public although the endpoint is private. Only STS gets the proxy: the other sources are on the Pod's Node.
-func newLoginClient(config task.S3) *awshttp.BuildableClient {
-	return awshttp.NewBuildableClient().WithTransportOptions(func(transport *http.Transport) {
-		transport.Proxy = func(request *http.Request) (*url.URL, error) {
-			if config.Proxy != "" && awsmiddleware.GetServiceID(request.Context()) == "STS" {
-				return url.Parse(config.Proxy)
-			}
-			return http.ProxyFromEnvironment(request)
-		}
-		if len(config.CA) == 0 {
-			return
-		}
-
-		roots, err := x509.SystemCertPool()
-		if err != nil {
-			roots = x509.NewCertPool()
-		}
-		roots.AppendCertsFromPEM(config.CA)
-		transport.TLSClientConfig.RootCAs = roots
-	})
-}
-
-// WithRetries repeats a request after a transient failure, for up to three seconds.
+// WithRetries repeats a request at once after a transient failure, so that a single error does not cost a large upload
+// its earlier parts. The caller needs failure.Retry to outlast an outage.
 func WithRetries(options *s3.Options) {
 	options.Retryer = retry.NewStandard(func(o *retry.StandardOptions) {
 		o.MaxAttempts = maxAttempts

@@ -9,10 +9,12 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"golang.org/x/sync/errgroup"
@@ -22,8 +24,12 @@ import (
 )
 
 const (
-	// maxParts is S3's limit for one upload.
-	maxParts = 10_000
+	// markPart is the highest number that S3 allows for a part. The content has the maxParts before it.
+	markPart = 10_000
+	maxParts = markPart - 1
+	// mark is the content of markPart, and markETag is its MD5 hash.
+	mark     = "holdfast"
+	markETag = "dce38a1a984bc9108fccfe5a32fda9f7"
 	// abortTimeout bounds the cleanup of a failed upload, which also runs when the Job is stopping.
 	abortTimeout = 10 * time.Second
 )
@@ -43,6 +49,8 @@ type Upload struct {
 	Header func(content []byte) http.Header
 	// Check, if set, runs after the content was read, just before the object becomes visible.
 	Check func() error
+	// IsMarked gives an upload in parts a further part, by which IsMarked recognizes it. The object lacks that part.
+	IsMarked bool
 
 	// Omitted names the headers that From has left out, because the server would refuse the whole object for them.
 	Omitted []string
@@ -147,6 +155,9 @@ func (u *Upload) inParts(ctx context.Context, first *bytes.Buffer, rest *bufio.R
 		}
 	}()
 
+	if err := u.mark(ctx, upload.UploadId); err != nil {
+		return err
+	}
 	parts, err := u.sendParts(ctx, upload.UploadId, first, rest)
 	if err != nil {
 		return err
@@ -159,6 +170,29 @@ func (u *Upload) inParts(ctx context.Context, first *bytes.Buffer, rest *bufio.R
 		MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
 	})
 	return err
+}
+
+func (u *Upload) mark(ctx context.Context, id *string) error {
+	if !u.IsMarked {
+		return nil
+	}
+	_, err := u.Client.UploadPart(ctx, &s3.UploadPartInput{
+		Bucket: &u.Bucket, Key: &u.Key, UploadId: id, PartNumber: new(int32(markPart)), Body: strings.NewReader(mark),
+	})
+	return err
+}
+
+// IsMarked reports whether an unfinished upload in parts is an Upload with IsMarked, of this process or an earlier one.
+func IsMarked(ctx context.Context, client *s3.Client, bucket, key, id string) (bool, error) {
+	out, err := client.ListParts(ctx, &s3.ListPartsInput{
+		Bucket: &bucket, Key: &key, UploadId: &id, PartNumberMarker: new(strconv.Itoa(maxParts)),
+	})
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(out.Parts, func(part types.Part) bool {
+		return strings.Trim(aws.ToString(part.ETag), `"`) == markETag
+	}), nil
 }
 
 // sendParts sends the first part and the rest. All parts but the last have the same size, which Cloudflare R2 needs.

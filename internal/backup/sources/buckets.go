@@ -109,13 +109,18 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 	return buckets, nil
 }
 
+// BucketNames returns the names that a bucket can have in a backup. There is at least one.
+func BucketNames(bucket adminapi.Bucket) []string {
+	if len(bucket.GlobalAliases) == 0 {
+		return []string{"unnamed-" + bucket.ID[:min(len(bucket.ID), 16)]}
+	}
+	return bucket.GlobalAliases
+}
+
 // selectedName returns the bucket's name in a backup, or "" if it is not selected. Any global alias can include it. The
 // name is the alias that its GarageBucket manages, if there is one, because a restore finds the GarageBucket by it.
 func selectedName(bucket adminapi.Bucket, selection task.Selection) string {
-	aliases := bucket.GlobalAliases
-	if len(aliases) == 0 {
-		aliases = []string{"unnamed-" + bucket.ID[:min(len(bucket.ID), 16)]}
-	}
+	aliases := BucketNames(bucket)
 	i := slices.IndexFunc(aliases, selection.Matches)
 	if i < 0 {
 		return ""

@@ -51,33 +51,36 @@ func (a Access) prepareCopyTarget(ctx context.Context, bucketName string) (*Clus
 }
 
 // AddCopyTarget adds the bucket of a GarageBucket in the owner's namespace to a task, with a key and its limits. Unless
-// the task is a dry run, it records the bucket as unfinished.
-func (a Access) AddCopyTarget(ctx context.Context, t *task.Task, bucketName string) error {
+// the task is a dry run, it records the bucket as unfinished. It returns the bucket's ID.
+func (a Access) AddCopyTarget(ctx context.Context, t *task.Task, bucketName string) (string, error) {
 	cluster, buckets, err := a.prepareCopyTarget(ctx, bucketName)
 	if err != nil {
-		return err
+		return "", err
 	}
+	return buckets[0].id, cluster.addCopyTarget(ctx, t, buckets)
+}
 
-	observed, err := cluster.garage.GetBucket(ctx, buckets[0].id)
+func (c *Cluster) addCopyTarget(ctx context.Context, t *task.Task, buckets []Bucket) error {
+	observed, err := c.garage.GetBucket(ctx, buckets[0].id)
 	if err != nil {
-		return cluster.explain(err)
+		return c.explain(err)
 	}
 	t.Copy.MaxObjects = observed.Quotas.MaxObjects
 	t.Copy.MaxSize = observed.Quotas.MaxSize
-	t.Copy.Free, err = cluster.freeSpace(ctx)
+	t.Copy.Free, err = c.freeSpace(ctx)
 	if err != nil {
-		return cluster.explain(err)
+		return c.explain(err)
 	}
 
 	if t.Copy.DryRun {
-		t.Garage, err = cluster.JobKeys(ctx, cluster.Name.Name, buckets, false /* write */)
+		t.Garage, err = c.JobKeys(ctx, c.Name.Name, buckets, false /* write */)
 		return err
 	}
-	t.Garage, err = cluster.FillingKeys(ctx, cluster.Name.Name, buckets)
+	t.Garage, err = c.FillingKeys(ctx, c.Name.Name, buckets)
 	if err != nil {
 		return err
 	}
-	return cluster.RecordUnfinished(ctx)
+	return c.RecordUnfinished(ctx)
 }
 
 // SettleCopyTarget is Cluster.Settle for the bucket of a GarageBucket.

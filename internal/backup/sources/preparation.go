@@ -58,7 +58,9 @@ type progress struct {
 	done      map[string]bool
 	// configured has the Shortfall of each bucket whose settings were restored, by cluster and name.
 	configured sync.Map
-	charge     memlimit.Cached
+	// uploads has the answer to each uploadQuery.
+	uploads sync.Map
+	charge  memlimit.Cached
 }
 
 func (a Access) progress() *progress {

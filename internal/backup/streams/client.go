@@ -66,6 +66,9 @@ func Dial(ctx context.Context, config task.Connection) (*Client, error) {
 		nats.Name("holdfast-backup"), nats.CustomInboxPrefix(task.InboxPrefix), nats.Timeout(dialTimeout))
 	err = failure.Retry(ctx, func() (err error) {
 		c.conn, err = nats.Connect(strings.Join(config.Servers, ","), options...)
+		if isUnreachable(err) {
+			return failure.Outage(err)
+		}
 		return err
 	})
 	return c, failure.Wrap(task.SourceFailed, err)
@@ -101,6 +104,9 @@ func (c *Client) request(ctx context.Context, subject string, request, response 
 	err := jswire.Transport(c.exchange).RequestWith(ctx, subject, request, response, json.Unmarshal)
 	if reply, isRefused := errors.AsType[*jswire.Error](err); isRefused {
 		err = refusalError{reply}
+	}
+	if isOutage(err) {
+		err = failure.Outage(err)
 	}
 	return failure.Wrap(task.SourceFailed, err)
 }

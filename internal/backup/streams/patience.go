@@ -3,10 +3,14 @@ package streams
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
@@ -18,6 +22,8 @@ const (
 	pollInterval    = time.Second
 	// firstTimeout is short, because servers drop requests during an election. It doubles up to requestTimeout.
 	firstTimeout = 4 * time.Second
+	// codeTemporarilyUnavailable is the error of a cluster that has no meta leader.
+	codeTemporarilyUnavailable = 10008
 )
 
 // An unansweredError is the error of a request that no server has answered.
@@ -31,6 +37,19 @@ func isUnavailable(err error) bool {
 	lacksPeer := jswire.HasCode(err, jswire.CodeNoPeers) && strings.Contains(err.Error(), "peer offline")
 	return isUnanswered || lacksPeer || errors.Is(err, errNoLeader) || jswire.HasCode(err, jswire.CodeStreamOffline) ||
 		failure.Status(err) == http.StatusServiceUnavailable
+}
+
+// isOutage is like isUnavailable, but leaves out the lasting refusals that share a status with it, such as for an
+// account without JetStream.
+func isOutage(err error) bool {
+	_, isUnanswered := errors.AsType[unansweredError](err)
+	return isUnanswered || jswire.HasCode(err, codeTemporarilyUnavailable) || jswire.HasCode(err, jswire.CodeStreamOffline)
+}
+
+// isUnreachable reports whether a connection has failed before a server could judge the login.
+func isUnreachable(err error) bool {
+	_, isNetwork := errors.AsType[net.Error](err)
+	return isNetwork || errors.Is(err, nats.ErrNoServers) || errors.Is(err, io.EOF)
 }
 
 // patiently repeats an attempt while the servers are unavailable, for up to restartPatience.

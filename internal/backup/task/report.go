@@ -53,6 +53,8 @@ type Result struct {
 	Begun bool `json:"begun,omitempty"`
 	// ObjectResults is what a Restore has done with objects.
 	ObjectResults
+	// Uploads has the state of each target of a Restore that had Target.Uploads.
+	Uploads []Uploads `json:"uploads,omitempty"`
 	// Listing is the result of Task.Search.
 	Listing
 	// OwnerCluster is the Kubernetes cluster that wrote the newest run.
@@ -63,6 +65,8 @@ type Result struct {
 	// Folders is the result of List, and Comparison that of Copy.
 	Folders    []string    `json:"folders,omitempty"`
 	Comparison *Comparison `json:"comparison,omitempty"`
+	// Baseline is that of the Comparison, or zero.
+	Baseline Baseline `json:"baseline,omitzero"`
 }
 
 // A Comparison counts the objects of two buckets. It has the fields of a HoldfastCopy's status.comparison.
@@ -89,7 +93,9 @@ const maxListed = 50_000
 
 // UnmarshalJSON checks the lengths of the lists before it allocates them.
 func (r *Result) UnmarshalJSON(data []byte) error {
-	var lists struct{ Items, Missing, Held, Runs, Removed, Conflicts, Folders, FailedObjects, Versions boundedList }
+	var lists struct {
+		Items, Missing, Held, Runs, Removed, Conflicts, Folders, FailedObjects, Versions, Uploads boundedList
+	}
 	if err := json.Unmarshal(data, &lists); err != nil {
 		return err
 	}

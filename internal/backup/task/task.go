@@ -116,7 +116,13 @@ type CopyOptions struct {
 	// Until and Extra are Comparison.LastWrite and Comparison.Extra as the user has acknowledged them, or zero.
 	Until time.Time
 	Extra int64
+	// Baseline is that of an earlier Copy between the same buckets, or zero.
+	Baseline Baseline
 }
+
+// A Baseline has a time on the clock of each side of a Copy. A comparison has found equal headers for every key whose
+// two objects are older than these times and have the same ETag.
+type Baseline struct{ Source, Target time.Time }
 
 // A Choice selects the copy of an item that has vanished or shrunk. Without one, such a copy has a Problem.
 type Choice string
@@ -224,6 +230,8 @@ type Target struct {
 	Objects ObjectSelection `json:"objects,omitzero"`
 	// OnlyMissing limits it to the keys that the bucket does not have.
 	OnlyMissing bool `json:"onlyMissing,omitempty"`
+	// Uploads is set with OnlyMissing while clients upload to the bucket in a way that the Job cannot see.
+	Uploads *Uploads `json:"uploads,omitempty"`
 }
 
 // A Selection chooses names by the patterns of path.Match. The zero value chooses all.

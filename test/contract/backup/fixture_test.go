@@ -36,6 +36,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/agent"
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/login"
 	"github.com/holdfast-dev/holdfast/test/support/must"
@@ -68,9 +69,14 @@ func runName(i int) string { return fmt.Sprintf("21000101T%06dZ-test", i) }
 // attempt runs a task in this process, and returns the result that the controller would read.
 func attempt(tb testing.TB, t task.Task) task.Result {
 	tb.Helper()
+	return attemptIn(tb.Context(), tb, t)
+}
+
+func attemptIn(ctx context.Context, tb testing.TB, t task.Task) task.Result {
+	tb.Helper()
 	var out bytes.Buffer
 	t.ScratchDir = tb.TempDir()
-	err := agent.Run(tb.Context(), t, &out)
+	err := agent.Run(ctx, t, &out)
 
 	result := must.Get(task.Read(&out)).Result
 	if result == nil {
@@ -91,9 +97,10 @@ func expectSuccess(tb testing.TB, t task.Task) task.Result {
 	return result
 }
 
+// expectFailure gives up an outage sooner than a Job does, because the faults of its callers last.
 func expectFailure(tb testing.TB, t task.Task, reason task.Reason, message string) task.Result {
 	tb.Helper()
-	result := attempt(tb, t)
+	result := attemptIn(failure.WithPatience(tb.Context(), 0), tb, t)
 	f := result.Failure
 	if f == nil {
 		tb.Fatalf("%s of %s: f = nil, want a value", t.Operation, t.Run)

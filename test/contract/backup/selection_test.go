@@ -270,7 +270,8 @@ func TestSelectionReadsAndListsNothingElse(t *testing.T) {
 			if _, file, isData := strings.Cut(r.URL.Path, "/runs/"+runName(1)+"/buckets/main/source/"); isData {
 				files = append(files, file)
 			}
-			if key, isLive := strings.CutPrefix(r.URL.Path, "/source"); isLive {
+			listsUploads := r.URL.Query().Has("uploads") // it returns no object
+			if key, isLive := strings.CutPrefix(r.URL.Path, "/source"); isLive && !listsUploads {
 				touched[strings.TrimPrefix(key, "/")+r.URL.Query().Get("prefix")] = true
 			}
 			mutex.Unlock()

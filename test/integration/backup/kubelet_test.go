@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -21,12 +22,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/agent"
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
 // A kubelet stands in for the Job controller and the kubelet. It runs the real agent in this process.
 type kubelet struct {
 	tb     testing.TB
 	client client.Client
+	// earlier has the Jobs that other tests have left. They would wait for servers that are gone.
+	earlier []types.UID
 
 	mu     sync.Mutex
 	output map[string][]byte
@@ -48,6 +53,10 @@ const (
 func startKubelet(tb testing.TB, c client.Client) *kubelet {
 	tb.Helper()
 	k := &kubelet{tb: tb, client: c, output: map[string][]byte{}}
+	var earlier batchv1.JobList
+	must.Do(c.List(tb.Context(), &earlier))
+	k.earlier = lists.Map(earlier.Items, func(job batchv1.Job) types.UID { return job.UID })
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -73,7 +82,7 @@ func (k *kubelet) sync(ctx context.Context) {
 	var list batchv1.JobList
 	_ = k.client.List(ctx, &list) // the next round tries again
 	for _, job := range list.Items {
-		if job.Annotations["ran"] != "" {
+		if job.Annotations["ran"] != "" || slices.Contains(k.earlier, job.UID) {
 			continue
 		}
 		if err := k.run(ctx, &job); client.IgnoreNotFound(err) != nil && ctx.Err() == nil {

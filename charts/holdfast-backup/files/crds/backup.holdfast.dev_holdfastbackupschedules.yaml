@@ -872,6 +872,124 @@ spec:
                 maxItems: 1024
                 type: array
                 x-kubernetes-list-type: atomic
+              destination:
+                description: destination is the one that lastVerified, runs, copies
+                  and held describe.
+                properties:
+                  encryption:
+                    description: encryption encrypts the backups with rclone's crypt
+                      format. To change the password, also change the prefix.
+                    properties:
+                      secretRef:
+                        description: secretRef names a Secret in this namespace with
+                          the key password.
+                        properties:
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                    required:
+                    - secretRef
+                    type: object
+                  persistentVolumeClaim:
+                    description: persistentVolumeClaim stores the backups on an existing
+                      PVC in this namespace.
+                    properties:
+                      claimName:
+                        description: claimName is the name of the PVC.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - claimName
+                    type: object
+                  prefix:
+                    description: prefix is a folder within the bucket or the volume.
+                      Each schedule has its own folder below it.
+                    maxLength: 256
+                    minLength: 1
+                    pattern: ^[-_0-9A-Za-z][-_.0-9A-Za-z]*(/[-_0-9A-Za-z][-_.0-9A-Za-z]*)*$
+                    type: string
+                  s3:
+                    description: s3 stores the backups in an existing bucket.
+                    properties:
+                      bucket:
+                        description: bucket is the name of the bucket.
+                        maxLength: 63
+                        minLength: 1
+                        pattern: ^[0-9A-Za-z][-_.0-9A-Za-z]*$
+                        type: string
+                      caSecretRef:
+                        description: |-
+                          caSecretRef names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
+                          public root certificates.
+                        properties:
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      credentialsSecretRef:
+                        description: |-
+                          credentialsSecretRef names a Secret in this namespace with the keys access-key-id and secret-access-key, or
+                          AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the Jobs use the AWS role of spec.job.serviceAccountName.
+                        properties:
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      endpoint:
+                        description: endpoint is the URL of the S3 API, such as https://s3.eu-west-1.amazonaws.com.
+                        maxLength: 1024
+                        minLength: 1
+                        pattern: ^https?://[^@/?#\s]+(/[^@?#\s]*)?$
+                        type: string
+                      objectLock:
+                        description: |-
+                          objectLock declares that the bucket has a default Object Lock retention. A backup then extends the retention of the
+                          files that it inherits, and pruning leaves locked files alone.
+                        type: boolean
+                      proxy:
+                        description: proxy is the URL of an HTTP proxy for this endpoint,
+                          such as http://proxy.example.com:3128. It cannot have a
+                          login.
+                        maxLength: 1024
+                        minLength: 1
+                        pattern: ^https?://([-.0-9A-Za-z]+|\[[0-9A-Fa-f:]+\])(:[0-9]{1,5})?/?$
+                        type: string
+                      region:
+                        description: region is the region that requests are signed
+                          for. Defaults to the one that the service names.
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                      virtualHosted:
+                        description: virtualHosted puts the bucket's name in the host
+                          name instead of the path.
+                        type: boolean
+                    required:
+                    - bucket
+                    - endpoint
+                    type: object
+                type: object
+                x-kubernetes-validations:
+                - message: exactly one of s3 and persistentVolumeClaim must be set
+                  rule: has(self.s3) != has(self.persistentVolumeClaim)
               held:
                 description: held lists up to 256 copies that are kept although spec.retention
                   has expired them.
@@ -1041,6 +1159,189 @@ spec:
                 maxLength: 256
                 minLength: 1
                 type: string
+              previous:
+                description: |-
+                  previous describes the runs from before the last change of the destination, the prefix or the password's Secret.
+                  A restore from this schedule does not find them, and retention does not delete them.
+                properties:
+                  destination:
+                    description: destination is the value for spec.destination.
+                    properties:
+                      encryption:
+                        description: encryption encrypts the backups with rclone's
+                          crypt format. To change the password, also change the prefix.
+                        properties:
+                          secretRef:
+                            description: secretRef names a Secret in this namespace
+                              with the key password.
+                            properties:
+                              name:
+                                description: name is the Secret's name.
+                                maxLength: 253
+                                minLength: 1
+                                pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                                type: string
+                            required:
+                            - name
+                            type: object
+                        required:
+                        - secretRef
+                        type: object
+                      persistentVolumeClaim:
+                        description: persistentVolumeClaim stores the backups on an
+                          existing PVC in this namespace.
+                        properties:
+                          claimName:
+                            description: claimName is the name of the PVC.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - claimName
+                        type: object
+                      prefix:
+                        description: prefix is a folder within the bucket or the volume.
+                          Each schedule has its own folder below it.
+                        maxLength: 256
+                        minLength: 1
+                        pattern: ^[-_0-9A-Za-z][-_.0-9A-Za-z]*(/[-_0-9A-Za-z][-_.0-9A-Za-z]*)*$
+                        type: string
+                      s3:
+                        description: s3 stores the backups in an existing bucket.
+                        properties:
+                          bucket:
+                            description: bucket is the name of the bucket.
+                            maxLength: 63
+                            minLength: 1
+                            pattern: ^[0-9A-Za-z][-_.0-9A-Za-z]*$
+                            type: string
+                          caSecretRef:
+                            description: |-
+                              caSecretRef names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
+                              public root certificates.
+                            properties:
+                              name:
+                                description: name is the Secret's name.
+                                maxLength: 253
+                                minLength: 1
+                                pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          credentialsSecretRef:
+                            description: |-
+                              credentialsSecretRef names a Secret in this namespace with the keys access-key-id and secret-access-key, or
+                              AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the Jobs use the AWS role of spec.job.serviceAccountName.
+                            properties:
+                              name:
+                                description: name is the Secret's name.
+                                maxLength: 253
+                                minLength: 1
+                                pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          endpoint:
+                            description: endpoint is the URL of the S3 API, such as
+                              https://s3.eu-west-1.amazonaws.com.
+                            maxLength: 1024
+                            minLength: 1
+                            pattern: ^https?://[^@/?#\s]+(/[^@?#\s]*)?$
+                            type: string
+                          objectLock:
+                            description: |-
+                              objectLock declares that the bucket has a default Object Lock retention. A backup then extends the retention of the
+                              files that it inherits, and pruning leaves locked files alone.
+                            type: boolean
+                          proxy:
+                            description: proxy is the URL of an HTTP proxy for this
+                              endpoint, such as http://proxy.example.com:3128. It
+                              cannot have a login.
+                            maxLength: 1024
+                            minLength: 1
+                            pattern: ^https?://([-.0-9A-Za-z]+|\[[0-9A-Fa-f:]+\])(:[0-9]{1,5})?/?$
+                            type: string
+                          region:
+                            description: region is the region that requests are signed
+                              for. Defaults to the one that the service names.
+                            maxLength: 64
+                            minLength: 1
+                            type: string
+                          virtualHosted:
+                            description: virtualHosted puts the bucket's name in the
+                              host name instead of the path.
+                            type: boolean
+                        required:
+                        - bucket
+                        - endpoint
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - message: exactly one of s3 and persistentVolumeClaim must be
+                        set
+                      rule: has(self.s3) != has(self.persistentVolumeClaim)
+                  newestRun:
+                    description: newestRun is the newest run there that has a verified
+                      copy.
+                    properties:
+                      bytes:
+                        description: bytes is the size of their messages and objects.
+                        format: int64
+                        minimum: 0
+                        type: integer
+                      entries:
+                        description: entries is the number of their messages and objects.
+                        format: int64
+                        minimum: 0
+                        type: integer
+                      items:
+                        description: items is the number of streams and buckets.
+                        format: int64
+                        minimum: 0
+                        type: integer
+                      name:
+                        description: name is the value for spec.run of a HoldfastRestore.
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                      partial:
+                        description: partial reports whether any copy is incomplete,
+                          unverified, missing or pruned.
+                        type: boolean
+                      scheduleUID:
+                        description: |-
+                          scheduleUID is the UID of the schedule that wrote the run. A recreated schedule or a copy of one has another UID,
+                          but the same folder. It is set in lists of runs.
+                        maxLength: 36
+                        minLength: 1
+                        type: string
+                      startedAt:
+                        description: startedAt is when the backup began.
+                        format: date-time
+                        pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        maxItems: 0
+                        minItems: 1
+                        type: string
+                      verified:
+                        description: verified reports whether the run has a copy that
+                          was read back and matched.
+                        type: boolean
+                    required:
+                    - name
+                    type: object
+                  path:
+                    description: path is the value for spec.path.
+                    maxLength: 256
+                    minLength: 1
+                    type: string
+                required:
+                - destination
+                - newestRun
+                - path
+                type: object
               runs:
                 description: runs lists the newest 128 runs that the latest backup
                   found at the destination, oldest first.

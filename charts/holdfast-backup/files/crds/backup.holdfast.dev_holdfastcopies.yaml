@@ -380,6 +380,32 @@ spec:
               observedGeneration: 0
             description: status is the most recently observed state.
             properties:
+              baseline:
+                description: baseline lets a later HoldfastCopy between the same buckets
+                  skip the objects that have not changed since.
+                properties:
+                  bucketID:
+                    description: bucketID is the ID of the target in Garage.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                  sourceTime:
+                    description: sourceTime is the time on the source's clock.
+                    format: date-time
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
+                    type: string
+                  targetTime:
+                    description: targetTime is the time on Garage's clock.
+                    format: date-time
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
+                    type: string
+                required:
+                - bucketID
+                type: object
               comparison:
                 description: comparison is the latest comparison of both sides.
                 properties:

@@ -285,7 +285,7 @@ spec:
                     onlyMissing:
                       description: |-
                         onlyMissing restores only the objects whose keys the bucket does not have. It needs no acknowledgement, and clients
-                        can keep writing. It can still replace an upload of a missing key that is in progress at the same moment.
+                        can keep writing. A key that a client is uploading is left alone, and named in status.objects.failures.
                       type: boolean
                     rename:
                       description: rename restores selected buckets under other names.
@@ -1292,8 +1292,8 @@ spec:
                     minimum: 0
                     type: integer
                   restored:
-                    description: restored is the number of objects that the last Job
-                      has written.
+                    description: restored is the number of objects that were written.
+                      It leaves out those of a Job that was interrupted.
                     format: int64
                     minimum: 0
                     type: integer

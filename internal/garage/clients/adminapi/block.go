@@ -2,7 +2,9 @@ package adminapi
 
 import (
 	"context"
+	"errors"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -81,5 +83,25 @@ func (c *Client) InspectObject(ctx context.Context, bucketID, key string) ([]Obj
 				Incomplete: required[bool](o, "uploading") || required[bool](o, "aborted"),
 			}
 		})
+	})
+}
+
+// IsUploading reports whether an upload of the key has begun and has not ended.
+func (c *Client) IsUploading(ctx context.Context, bucketID, key string) (bool, error) {
+	op := readCall("InspectObject", url.Values{"bucketId": {bucketID}, "key": {key}})
+	versions, err := invoke(ctx, c, op, nil, func(o *object) []bool {
+		return listOf(o, "versions", func(o *object) bool { return required[bool](o, "uploading") })
+	})
+	if errors.Is(err, ErrNoSuchObject) {
+		return false, nil
+	}
+	return slices.Contains(versions, true), err
+}
+
+// HasPlainUploads reports whether a bucket has unfinished uploads that are not in parts. The S3 API does not list
+// those.
+func (c *Client) HasPlainUploads(ctx context.Context, bucketID string) (bool, error) {
+	return invoke(ctx, c, readCall("GetBucketInfo", url.Values{"id": {bucketID}}), nil, func(o *object) bool {
+		return required[int64](o, "unfinishedUploads") != required[int64](o, "unfinishedMultipartUploads")
 	})
 }

@@ -61,6 +61,7 @@ func (e *Error) Unwrap() error { return e.cause }
 var (
 	ErrNoSuchBucket      = errors.New("NoSuchBucket")
 	ErrNoSuchKey         = errors.New("NoSuchAccessKey")
+	ErrNoSuchObject      = errors.New("NoSuchKey")
 	ErrBucketExists      = errors.New("BucketAlreadyExists")
 	ErrKeyExists         = errors.New("KeyAlreadyExists")
 	ErrBucketNotEmpty    = errors.New("BucketNotEmpty")
