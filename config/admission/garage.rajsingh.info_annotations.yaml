@@ -108,6 +108,7 @@ spec:
         'holdfast.dev/reclaim-policy',
         'holdfast.dev/requested',
         'holdfast.dev/requested-metadata',
+        'holdfast.dev/running-access',
         'holdfast.dev/taken-over',
         'holdfast.dev/taken-over-from',
         'holdfast.dev/takeover-final',

@@ -436,7 +436,7 @@ spec:
                   affinity:
                     description: |-
                       affinity replaces the default affinity, which prefers a different Kubernetes node for each Pod. Changing it
-                      restarts the affected nodes one at a time.
+                      restarts its nodes one at a time.
                     properties:
                       nodeAffinity:
                         properties:
@@ -885,7 +885,7 @@ spec:
                     description: |-
                       containerSecurityContext overrides fields of the default container security context: no privilege escalation, no
                       capabilities and a read-only root file system. It is used as it is if it is empty or privileged, or if Garage runs
-                      as root. Changing it restarts the affected nodes one at a time.
+                      as root. Changing it restarts its nodes one at a time.
                     properties:
                       allowPrivilegeEscalation:
                         type: boolean
@@ -960,7 +960,7 @@ spec:
                   env:
                     description: |-
                       env adds environment variables to the garage container. The variables for Garage's configuration file and secrets
-                      are reserved. Changing it restarts the affected nodes one at a time.
+                      are reserved. Changing it restarts its nodes one at a time.
                     items:
                       properties:
                         name:
@@ -1058,7 +1058,7 @@ spec:
                   envFrom:
                     description: |-
                       envFrom adds environment variables from ConfigMaps or Secrets. Each source needs a prefix that cannot produce a
-                      name starting with GARAGE_. Changing it restarts the affected nodes one at a time.
+                      name starting with GARAGE_. Changing it restarts its nodes one at a time.
                     items:
                       properties:
                         configMapRef:
@@ -1093,11 +1093,10 @@ spec:
                   extraContainers:
                     description: |-
                       extraContainers run alongside Garage and count towards the Pod's readiness. They can mount only extraVolumes.
-                      Changing it restarts the affected nodes one at a time.
+                      Changing it restarts its nodes one at a time.
                     items:
-                      description: |-
-                        PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
-                        and the operator validate the other fields.
+                      description: PodExtraContainer is a Kubernetes Container. The
+                        operator validates its other fields.
                       properties:
                         name:
                           description: name is the container's name. garage, purge-cluster-layout
@@ -1122,11 +1121,10 @@ spec:
                   extraVolumes:
                     description: |-
                       extraVolumes are the volumes of initContainers and extraContainers. They cannot refer to the PVC of a Garage node.
-                      Changing it restarts the affected nodes one at a time.
+                      Changing it restarts its nodes one at a time.
                     items:
-                      description: |-
-                        PodExtraVolume is a Kubernetes Volume. To keep the CRD small, the schema describes only its name. The webhook and the
-                        operator validate the other fields.
+                      description: PodExtraVolume is a Kubernetes Volume. The operator
+                        validates its other fields.
                       properties:
                         name:
                           description: name is the volume's name. config, metadata,
@@ -1153,11 +1151,10 @@ spec:
                   initContainers:
                     description: |-
                       initContainers run in order before Garage starts. With restartPolicy: Always, an entry is a native sidecar, which
-                      requires Kubernetes 1.29. They can mount only extraVolumes. Changing it restarts the affected nodes one at a time.
+                      requires Kubernetes 1.29. They can mount only extraVolumes. Changing it restarts its nodes one at a time.
                     items:
-                      description: |-
-                        PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
-                        and the operator validate the other fields.
+                      description: PodExtraContainer is a Kubernetes Container. The
+                        operator validates its other fields.
                       properties:
                         name:
                           description: name is the container's name. garage, purge-cluster-layout
@@ -1231,6 +1228,7 @@ spec:
                         type: object
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to the PVC. Mutable.
                         maxProperties: 64
@@ -1310,9 +1308,10 @@ spec:
                         || has(self.annotations))'
                   nodeSelector:
                     additionalProperties:
+                      pattern: ^([-\w.]{0,63})$
                       type: string
                     description: |-
-                      nodeSelector restricts the Pods to Kubernetes nodes with these labels. Changing it restarts the affected nodes
+                      nodeSelector restricts the Pods to Kubernetes nodes with these labels. Changing it restarts its nodes
                       one at a time.
                     maxProperties: 64
                     type: object
@@ -1320,7 +1319,7 @@ spec:
                     additionalProperties:
                       type: string
                     description: podAnnotations are added to the Pods. Changing it
-                      restarts the affected nodes one at a time.
+                      restarts its nodes one at a time.
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
@@ -1370,9 +1369,10 @@ spec:
                       rule: '!(has(self.minAvailable) && has(self.maxUnavailable))'
                   podLabels:
                     additionalProperties:
+                      pattern: ^([-\w.]{0,63})$
                       type: string
                     description: podLabels are added to the Pods. Changing it restarts
-                      the affected nodes one at a time.
+                      its nodes one at a time.
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
@@ -1382,9 +1382,10 @@ spec:
                         !(k in ['app.kubernetes.io/name', 'app.kubernetes.io/instance',
                         'app.kubernetes.io/component', 'app.kubernetes.io/managed-by']))
                   priorityClassName:
+                    pattern: ^([-a-z\d.]+)$
                     description: |-
                       priorityClassName is the PriorityClass of the Pods. Defaults to the default PriorityClass. Changing it restarts
-                      the affected nodes one at a time.
+                      its nodes one at a time.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -1532,8 +1533,8 @@ spec:
                     type: integer
                   resources:
                     description: |-
-                      resources are the requests and limits of the garage container. None are set by default. Changing it restarts the
-                      affected nodes one at a time.
+                      resources are the requests and limits of the garage container. None are set by default. Changing it restarts its
+                      nodes one at a time.
                     properties:
                       claims:
                         items:
@@ -1580,8 +1581,8 @@ spec:
                     description: |-
                       securityContext overrides fields of the default Pod security context: non-root, with user, group and fsGroup 1000,
                       fsGroupChangePolicy OnRootMismatch and the RuntimeDefault seccomp profile. runAsNonRoot without runAsUser leaves
-                      all three IDs to the platform. An empty context, or user 0, keeps only the policy. Changing it restarts the
-                      affected nodes one at a time.
+                      all three IDs to the platform. An empty context, or user 0, keeps only the policy. Changing it restarts its
+                      nodes one at a time.
                     properties:
                       appArmorProfile:
                         properties:
@@ -1662,10 +1663,11 @@ spec:
                     type: object
                   tolerations:
                     description: tolerations are added to the Pods. Changing it restarts
-                      the affected nodes one at a time.
+                      its nodes one at a time.
                     items:
                       properties:
                         effect:
+                          enum: ["", NoSchedule, PreferNoSchedule, NoExecute]
                           type: string
                         key:
                           type: string
@@ -1681,8 +1683,8 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   topologySpreadConstraints:
-                    description: topologySpreadConstraints are added to the Pods.
-                      Changing it restarts the affected nodes one at a time.
+                    description: topologySpreadConstraints without a labelSelector
+                      count the Pods of the tier. Changing it restarts its nodes.
                     items:
                       properties:
                         labelSelector:
@@ -1733,6 +1735,7 @@ spec:
                         topologyKey:
                           type: string
                         whenUnsatisfiable:
+                          enum: [DoNotSchedule, ScheduleAnyway]
                           type: string
                       required:
                       - maxSkew
@@ -1884,19 +1887,20 @@ spec:
                 minProperties: 1
                 properties:
                   journald:
-                    description: journald sends logs to journald. Defaults to false.
-                      Changing it restarts the affected nodes one at a time.
+                    enum: [false]
+                    description: journald can only be false, because Garage exits
+                      if it finds no journal, and its container has none.
                     type: boolean
                   level:
                     description: |-
-                      level is a log filter in RUST_LOG syntax, such as garage=debug. Defaults to garage=info. Changing it restarts the
-                      affected nodes one at a time.
+                      level is a log filter in RUST_LOG syntax, such as garage=debug. Defaults to garage=info. Changing it restarts its
+                      nodes one at a time.
                     maxLength: 255
                     minLength: 1
                     type: string
                   syslog:
                     description: syslog sends logs to syslog. Defaults to false. Changing
-                      it restarts the affected nodes one at a time.
+                      it restarts its nodes one at a time.
                     type: boolean
                 type: object
               maintenance:
@@ -2127,6 +2131,7 @@ spec:
                         type: string
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to the Service. Mutable.
                         maxProperties: 64
@@ -2143,9 +2148,9 @@ spec:
                           loadBalancerSourceRanges restricts clients of the load balancer to these CIDR ranges. By default, all clients are
                           allowed. Mutable.
                         items:
+                          pattern: ^( *(((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])) *)$
                           maxLength: 49
                           minLength: 4
-                          pattern: ^[0-9A-Fa-f:.]+/[0-9]{1,3}$
                           type: string
                         maxItems: 64
                         type: array
@@ -2277,6 +2282,7 @@ spec:
                         type: string
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to each Service.
                         maxProperties: 64
@@ -2350,6 +2356,7 @@ spec:
                         type: string
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to each Service.
                         maxProperties: 64
@@ -2595,6 +2602,7 @@ spec:
                         type: object
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to the object.
                         maxProperties: 64
@@ -2621,6 +2629,7 @@ spec:
                               minLength: 1
                               type: string
                             namespace:
+                              pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?)$
                               description: namespace defaults to that of the HTTPRoute.
                               maxLength: 63
                               minLength: 1
@@ -2632,6 +2641,7 @@ spec:
                               minimum: 1
                               type: integer
                             sectionName:
+                              pattern: ^([-a-z\d.]+)$
                               description: sectionName selects one listener by name.
                               maxLength: 253
                               minLength: 1
@@ -2676,6 +2686,7 @@ spec:
                         maxProperties: 64
                         type: object
                       ingressClassName:
+                        pattern: ^([-a-z\d.]+)$
                         description: ingressClassName is the IngressClass. Defaults
                           to the default IngressClass.
                         maxLength: 253
@@ -2683,11 +2694,13 @@ spec:
                         type: string
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to the object.
                         maxProperties: 64
                         type: object
                       tlsSecretName:
+                        pattern: ^([-a-z\d.]+)$
                         description: tlsSecretName names the Secret with a certificate
                           for all hostnames. By default, the Ingress has no TLS.
                         maxLength: 253
@@ -2730,7 +2743,7 @@ spec:
                   affinity:
                     description: |-
                       affinity replaces the default affinity, which prefers a different Kubernetes node for each Pod. Changing it
-                      restarts the affected nodes one at a time.
+                      restarts its nodes one at a time.
                     properties:
                       nodeAffinity:
                         properties:
@@ -3214,7 +3227,7 @@ spec:
                     description: |-
                       containerSecurityContext overrides fields of the default container security context: no privilege escalation, no
                       capabilities and a read-only root file system. It is used as it is if it is empty or privileged, or if Garage runs
-                      as root. Changing it restarts the affected nodes one at a time.
+                      as root. Changing it restarts its nodes one at a time.
                     properties:
                       allowPrivilegeEscalation:
                         type: boolean
@@ -3336,6 +3349,7 @@ spec:
                         type: object
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to the PVC. Mutable.
                         maxProperties: 64
@@ -3431,6 +3445,7 @@ spec:
                                   type: object
                                 labels:
                                   additionalProperties:
+                                    pattern: ^([-\w.]{0,63})$
                                     type: string
                                   description: labels are added to the PVC. Mutable.
                                   maxProperties: 64
@@ -3628,7 +3643,7 @@ spec:
                   env:
                     description: |-
                       env adds environment variables to the garage container. The variables for Garage's configuration file and secrets
-                      are reserved. Changing it restarts the affected nodes one at a time.
+                      are reserved. Changing it restarts its nodes one at a time.
                     items:
                       properties:
                         name:
@@ -3726,7 +3741,7 @@ spec:
                   envFrom:
                     description: |-
                       envFrom adds environment variables from ConfigMaps or Secrets. Each source needs a prefix that cannot produce a
-                      name starting with GARAGE_. Changing it restarts the affected nodes one at a time.
+                      name starting with GARAGE_. Changing it restarts its nodes one at a time.
                     items:
                       properties:
                         configMapRef:
@@ -3761,11 +3776,10 @@ spec:
                   extraContainers:
                     description: |-
                       extraContainers run alongside Garage and count towards the Pod's readiness. They can mount only extraVolumes.
-                      Changing it restarts the affected nodes one at a time.
+                      Changing it restarts its nodes one at a time.
                     items:
-                      description: |-
-                        PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
-                        and the operator validate the other fields.
+                      description: PodExtraContainer is a Kubernetes Container. The
+                        operator validates its other fields.
                       properties:
                         name:
                           description: name is the container's name. garage, purge-cluster-layout
@@ -3790,11 +3804,10 @@ spec:
                   extraVolumes:
                     description: |-
                       extraVolumes are the volumes of initContainers and extraContainers. They cannot refer to the PVC of a Garage node.
-                      Changing it restarts the affected nodes one at a time.
+                      Changing it restarts its nodes one at a time.
                     items:
-                      description: |-
-                        PodExtraVolume is a Kubernetes Volume. To keep the CRD small, the schema describes only its name. The webhook and the
-                        operator validate the other fields.
+                      description: PodExtraVolume is a Kubernetes Volume. The operator
+                        validates its other fields.
                       properties:
                         name:
                           description: name is the volume's name. config, metadata,
@@ -3821,11 +3834,10 @@ spec:
                   initContainers:
                     description: |-
                       initContainers run in order before Garage starts. With restartPolicy: Always, an entry is a native sidecar, which
-                      requires Kubernetes 1.29. They can mount only extraVolumes. Changing it restarts the affected nodes one at a time.
+                      requires Kubernetes 1.29. They can mount only extraVolumes. Changing it restarts its nodes one at a time.
                     items:
-                      description: |-
-                        PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
-                        and the operator validate the other fields.
+                      description: PodExtraContainer is a Kubernetes Container. The
+                        operator validates its other fields.
                       properties:
                         name:
                           description: name is the container's name. garage, purge-cluster-layout
@@ -3906,6 +3918,7 @@ spec:
                         type: object
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to the PVC. Mutable.
                         maxProperties: 64
@@ -4212,7 +4225,7 @@ spec:
                             affinity:
                               description: |-
                                 affinity replaces the default affinity, which prefers a different Kubernetes node for each Pod. Changing it
-                                restarts the affected nodes one at a time.
+                                restarts its nodes one at a time.
                               properties:
                                 nodeAffinity:
                                   properties:
@@ -4661,7 +4674,7 @@ spec:
                               description: |-
                                 containerSecurityContext overrides fields of the default container security context: no privilege escalation, no
                                 capabilities and a read-only root file system. It is used as it is if it is empty or privileged, or if Garage runs
-                                as root. Changing it restarts the affected nodes one at a time.
+                                as root. Changing it restarts its nodes one at a time.
                               properties:
                                 allowPrivilegeEscalation:
                                   type: boolean
@@ -4736,7 +4749,7 @@ spec:
                             env:
                               description: |-
                                 env adds environment variables to the garage container. The variables for Garage's configuration file and secrets
-                                are reserved. Changing it restarts the affected nodes one at a time.
+                                are reserved. Changing it restarts its nodes one at a time.
                               items:
                                 properties:
                                   name:
@@ -4836,7 +4849,7 @@ spec:
                             envFrom:
                               description: |-
                                 envFrom adds environment variables from ConfigMaps or Secrets. Each source needs a prefix that cannot produce a
-                                name starting with GARAGE_. Changing it restarts the affected nodes one at a time.
+                                name starting with GARAGE_. Changing it restarts its nodes one at a time.
                               items:
                                 properties:
                                   configMapRef:
@@ -4872,11 +4885,10 @@ spec:
                             extraContainers:
                               description: |-
                                 extraContainers run alongside Garage and count towards the Pod's readiness. They can mount only extraVolumes.
-                                Changing it restarts the affected nodes one at a time.
+                                Changing it restarts its nodes one at a time.
                               items:
-                                description: |-
-                                  PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
-                                  and the operator validate the other fields.
+                                description: PodExtraContainer is a Kubernetes Container.
+                                  The operator validates its other fields.
                                 properties:
                                   name:
                                     description: name is the container's name. garage,
@@ -4903,11 +4915,10 @@ spec:
                             extraVolumes:
                               description: |-
                                 extraVolumes are the volumes of initContainers and extraContainers. They cannot refer to the PVC of a Garage node.
-                                Changing it restarts the affected nodes one at a time.
+                                Changing it restarts its nodes one at a time.
                               items:
-                                description: |-
-                                  PodExtraVolume is a Kubernetes Volume. To keep the CRD small, the schema describes only its name. The webhook and the
-                                  operator validate the other fields.
+                                description: PodExtraVolume is a Kubernetes Volume.
+                                  The operator validates its other fields.
                                 properties:
                                   name:
                                     description: name is the volume's name. config,
@@ -4935,11 +4946,10 @@ spec:
                             initContainers:
                               description: |-
                                 initContainers run in order before Garage starts. With restartPolicy: Always, an entry is a native sidecar, which
-                                requires Kubernetes 1.29. They can mount only extraVolumes. Changing it restarts the affected nodes one at a time.
+                                requires Kubernetes 1.29. They can mount only extraVolumes. Changing it restarts its nodes one at a time.
                               items:
-                                description: |-
-                                  PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
-                                  and the operator validate the other fields.
+                                description: PodExtraContainer is a Kubernetes Container.
+                                  The operator validates its other fields.
                                 properties:
                                   name:
                                     description: name is the container's name. garage,
@@ -4965,9 +4975,10 @@ spec:
                               x-kubernetes-list-type: map
                             nodeSelector:
                               additionalProperties:
+                                pattern: ^([-\w.]{0,63})$
                                 type: string
                               description: |-
-                                nodeSelector restricts the Pods to Kubernetes nodes with these labels. Changing it restarts the affected nodes
+                                nodeSelector restricts the Pods to Kubernetes nodes with these labels. Changing it restarts its nodes
                                 one at a time.
                               maxProperties: 64
                               type: object
@@ -4975,7 +4986,7 @@ spec:
                               additionalProperties:
                                 type: string
                               description: podAnnotations are added to the Pods. Changing
-                                it restarts the affected nodes one at a time.
+                                it restarts its nodes one at a time.
                               maxProperties: 64
                               type: object
                               x-kubernetes-validations:
@@ -4984,9 +4995,10 @@ spec:
                                 rule: self.all(k, !k.startsWith('garage.rajsingh.info/'))
                             podLabels:
                               additionalProperties:
+                                pattern: ^([-\w.]{0,63})$
                                 type: string
                               description: podLabels are added to the Pods. Changing
-                                it restarts the affected nodes one at a time.
+                                it restarts its nodes one at a time.
                               maxProperties: 64
                               type: object
                               x-kubernetes-validations:
@@ -4996,16 +5008,17 @@ spec:
                                   && !(k in ['app.kubernetes.io/name', 'app.kubernetes.io/instance',
                                   'app.kubernetes.io/component', 'app.kubernetes.io/managed-by']))
                             priorityClassName:
+                              pattern: ^([-a-z\d.]+)$
                               description: |-
                                 priorityClassName is the PriorityClass of the Pods. Defaults to the default PriorityClass. Changing it restarts
-                                the affected nodes one at a time.
+                                its nodes one at a time.
                               maxLength: 253
                               minLength: 1
                               type: string
                             resources:
                               description: |-
-                                resources are the requests and limits of the garage container. None are set by default. Changing it restarts the
-                                affected nodes one at a time.
+                                resources are the requests and limits of the garage container. None are set by default. Changing it restarts its
+                                nodes one at a time.
                               properties:
                                 claims:
                                   items:
@@ -5044,8 +5057,8 @@ spec:
                               description: |-
                                 securityContext overrides fields of the default Pod security context: non-root, with user, group and fsGroup 1000,
                                 fsGroupChangePolicy OnRootMismatch and the RuntimeDefault seccomp profile. runAsNonRoot without runAsUser leaves
-                                all three IDs to the platform. An empty context, or user 0, keeps only the policy. Changing it restarts the
-                                affected nodes one at a time.
+                                all three IDs to the platform. An empty context, or user 0, keeps only the policy. Changing it restarts its
+                                nodes one at a time.
                               properties:
                                 appArmorProfile:
                                   properties:
@@ -5126,10 +5139,11 @@ spec:
                               type: object
                             tolerations:
                               description: tolerations are added to the Pods. Changing
-                                it restarts the affected nodes one at a time.
+                                it restarts its nodes one at a time.
                               items:
                                 properties:
                                   effect:
+                                    enum: ["", NoSchedule, PreferNoSchedule, NoExecute]
                                     type: string
                                   key:
                                     type: string
@@ -5145,9 +5159,9 @@ spec:
                               type: array
                               x-kubernetes-list-type: atomic
                             topologySpreadConstraints:
-                              description: topologySpreadConstraints are added to
-                                the Pods. Changing it restarts the affected nodes
-                                one at a time.
+                              description: topologySpreadConstraints without a labelSelector
+                                count the Pods of the tier. Changing it restarts its
+                                nodes.
                               items:
                                 properties:
                                   labelSelector:
@@ -5198,6 +5212,7 @@ spec:
                                   topologyKey:
                                     type: string
                                   whenUnsatisfiable:
+                                    enum: [DoNotSchedule, ScheduleAnyway]
                                     type: string
                                 required:
                                 - maxSkew
@@ -5279,9 +5294,10 @@ spec:
                     x-kubernetes-list-type: map
                   nodeSelector:
                     additionalProperties:
+                      pattern: ^([-\w.]{0,63})$
                       type: string
                     description: |-
-                      nodeSelector restricts the Pods to Kubernetes nodes with these labels. Changing it restarts the affected nodes
+                      nodeSelector restricts the Pods to Kubernetes nodes with these labels. Changing it restarts its nodes
                       one at a time.
                     maxProperties: 64
                     type: object
@@ -5289,7 +5305,7 @@ spec:
                     additionalProperties:
                       type: string
                     description: podAnnotations are added to the Pods. Changing it
-                      restarts the affected nodes one at a time.
+                      restarts its nodes one at a time.
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
@@ -5340,9 +5356,10 @@ spec:
                       rule: '!(has(self.minAvailable) && has(self.maxUnavailable))'
                   podLabels:
                     additionalProperties:
+                      pattern: ^([-\w.]{0,63})$
                       type: string
                     description: podLabels are added to the Pods. Changing it restarts
-                      the affected nodes one at a time.
+                      its nodes one at a time.
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
@@ -5352,9 +5369,10 @@ spec:
                         !(k in ['app.kubernetes.io/name', 'app.kubernetes.io/instance',
                         'app.kubernetes.io/component', 'app.kubernetes.io/managed-by']))
                   priorityClassName:
+                    pattern: ^([-a-z\d.]+)$
                     description: |-
                       priorityClassName is the PriorityClass of the Pods. Defaults to the default PriorityClass. Changing it restarts
-                      the affected nodes one at a time.
+                      its nodes one at a time.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -5394,8 +5412,8 @@ spec:
                     type: integer
                   resources:
                     description: |-
-                      resources are the requests and limits of the garage container. None are set by default. Changing it restarts the
-                      affected nodes one at a time.
+                      resources are the requests and limits of the garage container. None are set by default. Changing it restarts its
+                      nodes one at a time.
                     properties:
                       claims:
                         items:
@@ -5442,8 +5460,8 @@ spec:
                     description: |-
                       securityContext overrides fields of the default Pod security context: non-root, with user, group and fsGroup 1000,
                       fsGroupChangePolicy OnRootMismatch and the RuntimeDefault seccomp profile. runAsNonRoot without runAsUser leaves
-                      all three IDs to the platform. An empty context, or user 0, keeps only the policy. Changing it restarts the
-                      affected nodes one at a time.
+                      all three IDs to the platform. An empty context, or user 0, keeps only the policy. Changing it restarts its
+                      nodes one at a time.
                     properties:
                       appArmorProfile:
                         properties:
@@ -5524,10 +5542,11 @@ spec:
                     type: object
                   tolerations:
                     description: tolerations are added to the Pods. Changing it restarts
-                      the affected nodes one at a time.
+                      its nodes one at a time.
                     items:
                       properties:
                         effect:
+                          enum: ["", NoSchedule, PreferNoSchedule, NoExecute]
                           type: string
                         key:
                           type: string
@@ -5543,8 +5562,8 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   topologySpreadConstraints:
-                    description: topologySpreadConstraints are added to the Pods.
-                      Changing it restarts the affected nodes one at a time.
+                    description: topologySpreadConstraints without a labelSelector
+                      count the Pods of the tier. Changing it restarts its nodes.
                     items:
                       properties:
                         labelSelector:
@@ -5595,6 +5614,7 @@ spec:
                         topologyKey:
                           type: string
                         whenUnsatisfiable:
+                          enum: [DoNotSchedule, ScheduleAnyway]
                           type: string
                       required:
                       - maxSkew

@@ -90,7 +90,7 @@ spec:
               affinity:
                 description: |-
                   affinity replaces the default affinity, which prefers a different Kubernetes node for each Pod. Changing it
-                  restarts the affected nodes one at a time.
+                  restarts its nodes one at a time.
                 properties:
                   nodeAffinity:
                     properties:
@@ -587,7 +587,7 @@ spec:
                 description: |-
                   containerSecurityContext overrides fields of the default container security context: no privilege escalation, no
                   capabilities and a read-only root file system. It is used as it is if it is empty or privileged, or if Garage runs
-                  as root. Changing it restarts the affected nodes one at a time.
+                  as root. Changing it restarts its nodes one at a time.
                 properties:
                   allowPrivilegeEscalation:
                     type: boolean
@@ -662,7 +662,7 @@ spec:
               env:
                 description: |-
                   env adds environment variables to the garage container. The variables for Garage's configuration file and secrets
-                  are reserved. Changing it restarts the affected nodes one at a time.
+                  are reserved. Changing it restarts its nodes one at a time.
                 items:
                   properties:
                     name:
@@ -760,7 +760,7 @@ spec:
               envFrom:
                 description: |-
                   envFrom adds environment variables from ConfigMaps or Secrets. Each source needs a prefix that cannot produce a
-                  name starting with GARAGE_. Changing it restarts the affected nodes one at a time.
+                  name starting with GARAGE_. Changing it restarts its nodes one at a time.
                 items:
                   properties:
                     configMapRef:
@@ -817,11 +817,10 @@ spec:
               extraContainers:
                 description: |-
                   extraContainers run alongside Garage and count towards the Pod's readiness. They can mount only extraVolumes.
-                  Changing it restarts the affected nodes one at a time.
+                  Changing it restarts its nodes one at a time.
                 items:
-                  description: |-
-                    PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
-                    and the operator validate the other fields.
+                  description: PodExtraContainer is a Kubernetes Container. The operator
+                    validates its other fields.
                   properties:
                     name:
                       description: name is the container's name. garage, purge-cluster-layout
@@ -846,11 +845,10 @@ spec:
               extraVolumes:
                 description: |-
                   extraVolumes are the volumes of initContainers and extraContainers. They cannot refer to the PVC of a Garage node.
-                  Changing it restarts the affected nodes one at a time.
+                  Changing it restarts its nodes one at a time.
                 items:
-                  description: |-
-                    PodExtraVolume is a Kubernetes Volume. To keep the CRD small, the schema describes only its name. The webhook and the
-                    operator validate the other fields.
+                  description: PodExtraVolume is a Kubernetes Volume. The operator
+                    validates its other fields.
                   properties:
                     name:
                       description: name is the volume's name. config, metadata, data,
@@ -919,11 +917,10 @@ spec:
               initContainers:
                 description: |-
                   initContainers run in order before Garage starts. With restartPolicy: Always, an entry is a native sidecar, which
-                  requires Kubernetes 1.29. They can mount only extraVolumes. Changing it restarts the affected nodes one at a time.
+                  requires Kubernetes 1.29. They can mount only extraVolumes. Changing it restarts its nodes one at a time.
                 items:
-                  description: |-
-                    PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
-                    and the operator validate the other fields.
+                  description: PodExtraContainer is a Kubernetes Container. The operator
+                    validates its other fields.
                   properties:
                     name:
                       description: name is the container's name. garage, purge-cluster-layout
@@ -961,19 +958,20 @@ spec:
                 minProperties: 1
                 properties:
                   journald:
-                    description: journald sends logs to journald. Defaults to false.
-                      Changing it restarts the affected nodes one at a time.
+                    enum: [false]
+                    description: journald can only be false, because Garage exits
+                      if it finds no journal, and its container has none.
                     type: boolean
                   level:
                     description: |-
-                      level is a log filter in RUST_LOG syntax, such as garage=debug. Defaults to garage=info. Changing it restarts the
-                      affected nodes one at a time.
+                      level is a log filter in RUST_LOG syntax, such as garage=debug. Defaults to garage=info. Changing it restarts its
+                      nodes one at a time.
                     maxLength: 255
                     minLength: 1
                     type: string
                   syslog:
                     description: syslog sends logs to syslog. Defaults to false. Changing
-                      it restarts the affected nodes one at a time.
+                      it restarts its nodes one at a time.
                     type: boolean
                 type: object
               maintenance:
@@ -1021,9 +1019,10 @@ spec:
                   rule: self == oldSelf
               nodeSelector:
                 additionalProperties:
+                  pattern: ^([-\w.]{0,63})$
                   type: string
                 description: |-
-                  nodeSelector restricts the Pods to Kubernetes nodes with these labels. Changing it restarts the affected nodes
+                  nodeSelector restricts the Pods to Kubernetes nodes with these labels. Changing it restarts its nodes
                   one at a time.
                 maxProperties: 64
                 type: object
@@ -1031,7 +1030,7 @@ spec:
                 additionalProperties:
                   type: string
                 description: podAnnotations are added to the Pods. Changing it restarts
-                  the affected nodes one at a time.
+                  its nodes one at a time.
                 maxProperties: 64
                 type: object
                 x-kubernetes-validations:
@@ -1040,9 +1039,10 @@ spec:
                   rule: self.all(k, !k.startsWith('garage.rajsingh.info/'))
               podLabels:
                 additionalProperties:
+                  pattern: ^([-\w.]{0,63})$
                   type: string
                 description: podLabels are added to the Pods. Changing it restarts
-                  the affected nodes one at a time.
+                  its nodes one at a time.
                 maxProperties: 64
                 type: object
                 x-kubernetes-validations:
@@ -1052,9 +1052,10 @@ spec:
                     in ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/component',
                     'app.kubernetes.io/managed-by']))
               priorityClassName:
+                pattern: ^([-a-z\d.]+)$
                 description: |-
                   priorityClassName is the PriorityClass of the Pods. Defaults to the default PriorityClass. Changing it restarts
-                  the affected nodes one at a time.
+                  its nodes one at a time.
                 maxLength: 253
                 minLength: 1
                 type: string
@@ -1100,6 +1101,7 @@ spec:
                         type: string
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to each Service.
                         maxProperties: 64
@@ -1173,6 +1175,7 @@ spec:
                         type: string
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to each Service.
                         maxProperties: 64
@@ -1201,8 +1204,8 @@ spec:
                     : !has(self.nodePort)'
               resources:
                 description: |-
-                  resources are the requests and limits of the garage container. None are set by default. Changing it restarts the
-                  affected nodes one at a time.
+                  resources are the requests and limits of the garage container. None are set by default. Changing it restarts its
+                  nodes one at a time.
                 properties:
                   claims:
                     items:
@@ -1241,8 +1244,8 @@ spec:
                 description: |-
                   securityContext overrides fields of the default Pod security context: non-root, with user, group and fsGroup 1000,
                   fsGroupChangePolicy OnRootMismatch and the RuntimeDefault seccomp profile. runAsNonRoot without runAsUser leaves
-                  all three IDs to the platform. An empty context, or user 0, keeps only the policy. Changing it restarts the
-                  affected nodes one at a time.
+                  all three IDs to the platform. An empty context, or user 0, keeps only the policy. Changing it restarts its
+                  nodes one at a time.
                 properties:
                   appArmorProfile:
                     properties:
@@ -1415,6 +1418,7 @@ spec:
                         type: string
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to the PVC. Mutable.
                         maxProperties: 64
@@ -1582,6 +1586,7 @@ spec:
                           type: string
                         labels:
                           additionalProperties:
+                            pattern: ^([-\w.]{0,63})$
                             type: string
                           description: labels are added to the PVC. Mutable.
                           maxProperties: 64
@@ -1767,6 +1772,7 @@ spec:
                         type: string
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to the PVC. Mutable.
                         maxProperties: 64
@@ -1910,10 +1916,11 @@ spec:
                     'tier:gateway'])
               tolerations:
                 description: tolerations are added to the Pods. Changing it restarts
-                  the affected nodes one at a time.
+                  its nodes one at a time.
                 items:
                   properties:
                     effect:
+                      enum: ["", NoSchedule, PreferNoSchedule, NoExecute]
                       type: string
                     key:
                       type: string
@@ -1929,8 +1936,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               topologySpreadConstraints:
-                description: topologySpreadConstraints are added to the Pods. Changing
-                  it restarts the affected nodes one at a time.
+                description: topologySpreadConstraints without a labelSelector count
+                  the Pods of the tier. Changing it restarts its nodes.
                 items:
                   properties:
                     labelSelector:
@@ -1981,6 +1988,7 @@ spec:
                     topologyKey:
                       type: string
                     whenUnsatisfiable:
+                      enum: [DoNotSchedule, ScheduleAnyway]
                       type: string
                   required:
                   - maxSkew

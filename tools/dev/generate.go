@@ -120,7 +120,7 @@ func withBounds(crd string) string {
 	return out.String()
 }
 
-// narrowSchemas makes the CRDs reject values that cannot be decoded.
+// narrowSchemas makes the CRDs reject values that cannot be decoded, or cannot work.
 func (r *repo) narrowSchemas() error {
 	files, err := filepath.Glob(r.path(crdFolder, "*.yaml"))
 	if err != nil {
@@ -136,7 +136,7 @@ func (r *repo) narrowSchemas() error {
 		if strings.Contains(narrow, "numkMGTPE") && !strings.Contains(narrow, goodExponent) {
 			return fmt.Errorf("%s: controller-gen's quantity pattern changed: update narrowSchemas", file)
 		}
-		if err := os.WriteFile(file, []byte(withBounds(narrow)), 0o644); err != nil {
+		if err := os.WriteFile(file, []byte(withBounds(withCopiedValues(file, narrow))), 0o644); err != nil {
 			return err
 		}
 	}

@@ -294,7 +294,6 @@ type ServiceSpec struct {
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MinLength=4
 	// +kubebuilder:validation:items:MaxLength=49
-	// +kubebuilder:validation:items:Pattern=`^[0-9A-Fa-f:.]+/[0-9]{1,3}$`
 	LoadBalancerSourceRanges []string `json:"loadBalancerSourceRanges,omitempty"`
 }
 

@@ -16,21 +16,21 @@ import (
 // +kubebuilder:validation:XValidation:rule="!has(self.initContainers) || !has(self.extraContainers) || self.initContainers.all(i, self.extraContainers.all(e, e.name != i.name))",message="a container name cannot be in both initContainers and extraContainers"
 type PodExtras struct {
 	// initContainers run in order before Garage starts. With restartPolicy: Always, an entry is a native sidecar, which
-	// requires Kubernetes 1.29. They can mount only extraVolumes. Changing it restarts the affected nodes one at a time.
+	// requires Kubernetes 1.29. They can mount only extraVolumes. Changing it restarts its nodes one at a time.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=16
 	InitContainers []PodExtraContainer `json:"initContainers,omitzero"` //nolint:kubeapilinter // [] is an override
 	// extraContainers run alongside Garage and count towards the Pod's readiness. They can mount only extraVolumes.
-	// Changing it restarts the affected nodes one at a time.
+	// Changing it restarts its nodes one at a time.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=16
 	ExtraContainers []PodExtraContainer `json:"extraContainers,omitzero"` //nolint:kubeapilinter // [] is an override
 	// extraVolumes are the volumes of initContainers and extraContainers. They cannot refer to the PVC of a Garage node.
-	// Changing it restarts the affected nodes one at a time.
+	// Changing it restarts its nodes one at a time.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
@@ -38,8 +38,7 @@ type PodExtras struct {
 	ExtraVolumes []PodExtraVolume `json:"extraVolumes,omitzero"` //nolint:kubeapilinter // [] is an override
 }
 
-// PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
-// and the operator validate the other fields.
+// PodExtraContainer is a Kubernetes Container. The operator validates its other fields.
 // +kubebuilder:pruning:PreserveUnknownFields
 type PodExtraContainer struct {
 	// name is the container's name. garage, purge-cluster-layout and the prefix garage-operator- are reserved.
@@ -53,8 +52,7 @@ type PodExtraContainer struct {
 	Raw json.RawMessage `json:"-"`
 }
 
-// PodExtraVolume is a Kubernetes Volume. To keep the CRD small, the schema describes only its name. The webhook and the
-// operator validate the other fields.
+// PodExtraVolume is a Kubernetes Volume. The operator validates its other fields.
 // +kubebuilder:pruning:PreserveUnknownFields
 type PodExtraVolume struct {
 	// name is the volume's name. config, metadata, data, data-N, rpc-secret, admin-token and metrics-token are reserved.

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -158,6 +159,7 @@ func (c *Cluster) advise() {
 func (c *Cluster) adviseWhileBusy() {
 	advances := c.advances()
 	grace := lists.Find(c.Waits, func(w common.Wait) bool { return w.Gate == autorecovery.GateGracePeriod.Name })
+	shutOut := c.waitAt(reach.GateAdmitted)
 	unattended := lists.Filter(c.Members, func(m Member) bool { return m.hasFailed() && !c.isRecovering(m) })
 	recoveryCoversAll := len(unattended) == 0 && !c.outdated
 	failed := cmp.Or(lists.Find(unattended, Member.hasFailedPod), lists.Find(c.Members, Member.hasFailedPod))
@@ -166,6 +168,8 @@ func (c *Cluster) adviseWhileBusy() {
 		c.Next = append(c.Next, c.takeover.Remedies...)
 	case c.Blocked():
 		c.suggest("Fix the cause above. For all conditions and events, run", "describe", c.Ref())
+	case shutOut != nil:
+		c.Next = append(c.Next, shutOut.Remedies...)
 	case grace != nil && recoveryCoversAll:
 		c.say(c.recoveryOutlook())
 		c.Next = append(c.Next, grace.Remedies...)

@@ -10,6 +10,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/accounts"
 )
 
 // Clauses of the headline.
@@ -37,6 +39,7 @@ func (c *Cluster) setHeadline() {
 		c.Health = Changing
 	}
 
+	c.noteAccess()
 	c.noteFull()
 	c.noteFinding()
 	clauses := []string{
@@ -96,6 +99,22 @@ func (c *Cluster) describeService(ready, missing int) string {
 		return c.service + ", but redundancy is reduced"
 	}
 	return c.service
+}
+
+// noteAccess keeps the headline from saying that clients work while some are shut out, and names them instead.
+func (c *Cluster) noteAccess() {
+	shutOut := c.waitAt(reach.GateAdmitted)
+	if shutOut != nil && (c.Health == Healthy || c.Health == Changing) {
+		c.Health = Degraded
+	}
+
+	switch w := cmp.Or(shutOut, c.waitAt(reach.GateApplied)); {
+	case c.service == clientsFail:
+	case w != nil:
+		c.service = w.Cause + " (since " + w.Step + ")"
+	case c.service != "" && c.waitAt(accounts.GateReloaded) != nil:
+		c.service = "changed logins are not in effect on every server yet"
+	}
 }
 
 // noteFinding keeps the headline from saying Healthy while a replica is known to lack data, or a link is down.

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	nats "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -347,5 +348,30 @@ func TestHelpPagesExist(t *testing.T) {
 				t.Errorf("%s has no heading #%s", file, anchor)
 			}
 		}
+	}
+}
+
+func TestHeadlineNamesWhoIsShutOut(t *testing.T) {
+	for name, c := range map[string]struct {
+		gate, cause, want string
+	}{
+		"refused login": {
+			gate:  reach.GateAdmitted.Name,
+			cause: "the servers refuse user app",
+			want:  "Degraded 3 of 3 ready; the servers refuse user app (since generation 7)",
+		},
+		"narrowing": {
+			gate:  reach.GateApplied.Name,
+			cause: "the waiting edit has removed user old",
+			want:  "3 of 3 ready; the waiting edit has removed user old (since generation 7)",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			objects := natsWith(t, func(s *nats.NatsClusterStatus) {
+				s.Waits = common.Waits{{Operation: reach.Operation, Step: "generation 7", Gate: c.gate, Cause: c.cause}}
+			})
+
+			expectStatus(t, "nats", objects, c.want, "!clients can")
+		})
 	}
 }

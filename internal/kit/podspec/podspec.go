@@ -76,6 +76,33 @@ func PreferSeparateZones(labels map[string]string, nodeLabel string) corev1.Topo
 	}
 }
 
+// SelectMembers gives the labels of a cluster's members to each spread constraint and anti-affinity term of the Pod
+// that has no labelSelector. Such a rule would count no Pod, and so have no effect. It changes no value in place.
+func SelectMembers(pod *corev1.PodSpec, members map[string]string) {
+	complete := func(selector **metav1.LabelSelector) {
+		if *selector == nil {
+			*selector = &metav1.LabelSelector{MatchLabels: members}
+		}
+	}
+
+	pod.TopologySpreadConstraints = slices.Clone(pod.TopologySpreadConstraints)
+	for i := range pod.TopologySpreadConstraints {
+		complete(&pod.TopologySpreadConstraints[i].LabelSelector)
+	}
+	if pod.Affinity == nil || pod.Affinity.PodAntiAffinity == nil {
+		return
+	}
+
+	pod.Affinity = pod.Affinity.DeepCopy()
+	rules := pod.Affinity.PodAntiAffinity
+	for i := range rules.RequiredDuringSchedulingIgnoredDuringExecution {
+		complete(&rules.RequiredDuringSchedulingIgnoredDuringExecution[i].LabelSelector)
+	}
+	for i := range rules.PreferredDuringSchedulingIgnoredDuringExecution {
+		complete(&rules.PreferredDuringSchedulingIgnoredDuringExecution[i].PodAffinityTerm.LabelSelector)
+	}
+}
+
 // WithDefaultSpread returns the user's constraints followed by the default, unless one of them has its topology key or
 // is soft too. The scheduler ignores all soft constraints on a Node that lacks the label of one, so the default would
 // disable the user's wherever there are no zones.
@@ -117,11 +144,18 @@ func CheckResources(path string, resources corev1.ResourceRequirements) (at, why
 	return "", ""
 }
 
+// AnnotationRunning holds what a Service or NetworkPolicy admitted before an edit that is blocked or suspended narrowed
+// it. The operator restores that if the edit is reverted. No spec can set it.
+const AnnotationRunning = "holdfast.dev/running-access"
+
 // CheckMetadata returns the field path and reason of the first invalid label or annotation, or empty strings if all are
 // valid.
 func CheckMetadata(labelsPath, annotationsPath string, labels, annotations map[string]string) (at, why string) {
 	errs := metav1validation.ValidateLabels(labels, field.NewPath(labelsPath))
 	errs = append(errs, apivalidation.ValidateAnnotations(annotations, field.NewPath(annotationsPath))...)
+	if _, isSet := annotations[AnnotationRunning]; isSet {
+		errs = append(errs, field.Forbidden(field.NewPath(annotationsPath), AnnotationRunning+" is reserved"))
+	}
 	if len(errs) == 0 {
 		return "", ""
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
@@ -108,5 +109,29 @@ func TestCheckMetadata(t *testing.T) {
 		if (why == "") != (at == "") {
 			t.Errorf("%s: why = %q, want it empty: %t", name, why, at == "")
 		}
+	}
+}
+
+func TestSelectMembersCompletesOnlyMissingSelectors(t *testing.T) {
+	own := &metav1.LabelSelector{MatchLabels: map[string]string{"app": "other"}}
+	members := &metav1.LabelSelector{MatchLabels: map[string]string{"cluster": "demo"}}
+	spec := corev1.PodSpec{
+		TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{}, {LabelSelector: own}},
+		Affinity: &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
+			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{}},
+		}},
+	}
+	pod := spec
+
+	podspec.SelectMembers(&pod, members.MatchLabels)
+
+	got := []*metav1.LabelSelector{
+		pod.TopologySpreadConstraints[0].LabelSelector,
+		pod.TopologySpreadConstraints[1].LabelSelector,
+		pod.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0].LabelSelector,
+		spec.TopologySpreadConstraints[0].LabelSelector,
+	}
+	if diff := cmp.Diff([]*metav1.LabelSelector{members, own, members, nil}, got); diff != "" {
+		t.Errorf("(-want +got)\n%s", diff)
 	}
 }

@@ -94,8 +94,12 @@ func Service(running corev1.ServiceSpec, wanted Exposure) (both corev1.ServiceSp
 type Rule = networkingv1.NetworkPolicyIngressRule
 
 // Rules returns the running rules of a NetworkPolicy in the namespace, for only the ports and peers that are also
-// wanted. own has the operator's components, which do not count as clients.
+// wanted. wanted is nil if the spec has no policy. own has the operator's components, which do not count as clients.
 func Rules(running, wanted []Rule, own []Peer, namespace string) (both []Rule, loss Loss) {
+	if wanted == nil {
+		return running, loss
+	}
+
 	var reduced []networkingv1.NetworkPolicyPort
 	for _, rule := range running {
 		unchanged := Rule{From: rule.From}
@@ -120,17 +124,19 @@ func Rules(running, wanted []Rule, own []Peer, namespace string) (both []Rule, l
 		}
 	}
 
-	hasClients := func(rules []Rule, port networkingv1.NetworkPolicyPort) bool {
-		peers, isOpen := PeersOf(rules, port)
-		isOwn := func(peer Peer) bool { return isAmong(peer, own, namespace) }
-		return isOpen && (len(peers) == 0 || !lists.All(peers, isOwn))
-	}
 	for _, port := range reduced {
-		if hasClients(wanted, port) && !hasClients(both, port) {
+		if hasClients(wanted, port, own, namespace) && !hasClients(both, port, own, namespace) {
 			loss.ShutOut = append(loss.ShutOut, "admits no client on port "+port.Port.String())
 		}
 	}
 	return both, loss
+}
+
+// hasClients reports whether the rules admit a peer to the port that is not among own.
+func hasClients(rules []Rule, port networkingv1.NetworkPolicyPort, own []Peer, namespace string) bool {
+	peers, isOpen := PeersOf(rules, port)
+	isOwn := func(peer Peer) bool { return isAmong(peer, own, namespace) }
+	return isOpen && (len(peers) == 0 || !lists.All(peers, isOwn))
 }
 
 // PeersOf returns the peers that the rules admit to the port, which are none if they admit all, and whether any rule

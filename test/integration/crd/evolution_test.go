@@ -59,6 +59,11 @@ func TestNATSRatchet(t *testing.T) {
 			other:   routesTLS(fields{"enabled": false, "secretRef": named("t")}),
 			valid:   routesTLS(fields{"enabled": false}),
 		},
+		"source range": {
+			invalid: sourceRanges("203.0.113.5"),
+			other:   sourceRanges("203.0.113.6"),
+			valid:   sourceRanges("203.0.113.5/32"),
+		},
 		"auth resolver": {
 			invalid: auth(fields{"resolver": "Memory"}),
 			other:   auth(fields{"resolver": "Disk"}),

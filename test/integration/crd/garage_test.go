@@ -415,6 +415,18 @@ func TestGarageListeners(t *testing.T) {
 				},
 			},
 		},
+		"source range with a long prefix": {
+			changes: fields{
+				"network.service": map[string]any{"type": "LoadBalancer", "loadBalancerSourceRanges": []any{"10.0.0.0/88"}},
+			},
+			wantErr: "spec.network.service.loadBalancerSourceRanges[0]",
+		},
+		"journald":    {changes: fields{"logging": map[string]any{"journald": true}}, wantErr: "spec.logging.journald"},
+		"no journald": {changes: fields{"logging": map[string]any{"journald": false}}},
+		"invalid Pod label": {
+			changes: fields{"storage.podLabels": map[string]any{"team": "a b"}},
+			wantErr: "spec.storage.podLabels.team",
+		},
 		"loadBalancerIP with ClusterIP": {
 			changes: fields{"network.service": map[string]any{"loadBalancerIP": "192.0.2.1"}},
 			wantErr: "loadBalancerIP and loadBalancerSourceRanges require type LoadBalancer",

@@ -236,6 +236,20 @@ func TestNATSCreate(t *testing.T) {
 		"empty service settings": {
 			changes: fields{"service": map[string]any{"loadBalancerSourceRanges": []any{}, "loadBalancerClass": ""}},
 		},
+		"source ranges": {
+			changes: sourceRanges("203.0.113.5/32", " 10.0.0.0/8", "fd00::/8", "::/0", "1:2:3:4:5:6:7:8/128"),
+		},
+		"range without a prefix":   {changes: sourceRanges("203.0.113.5"), wantErr: "loadBalancerSourceRanges[0]"},
+		"range with a long prefix": {changes: sourceRanges("10.0.0.0/33"), wantErr: "loadBalancerSourceRanges[0]"},
+		"range with a large octet": {changes: sourceRanges("10.0.256.0/24"), wantErr: "loadBalancerSourceRanges[0]"},
+		"peer without a prefix length": {
+			changes: fields{"clientsFrom": []any{map[string]any{"ipBlock": map[string]any{"cidr": "203.0.113.5"}}}},
+			wantErr: "spec.clientsFrom[0].ipBlock.cidr",
+		},
+		"empty peer": {
+			changes: exporter(fields{"from": []any{map[string]any{}}}),
+			wantErr: "spec.exporter.from[0]",
+		},
 		"exporter with most peers": {changes: exporter(fields{"from": peers(64)})},
 		"exporter with too many peers": {
 			changes: exporter(fields{"from": peers(65)}),
@@ -673,3 +687,7 @@ func expectManifestsAccepted(t *testing.T, files map[string][]*unstructured.Unst
 }
 
 func lameDuck(times fields) fields { return fields{"lameDuck": map[string]any(times)} }
+
+func sourceRanges(ranges ...any) fields {
+	return fields{"service": map[string]any{"type": "LoadBalancer", "loadBalancerSourceRanges": ranges}}
+}

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
@@ -218,7 +219,42 @@ func TestSuspendedClusterLosesItsRemovedPublicEndpoint(t *testing.T) {
 
 	f.apply(clusterKind, "garage", clusterSpec+suspended, 1, 1)
 
+	selector := func() map[string]string { return env.Get(f, "garage-rpc", &corev1.Service{}).Spec.Selector }
+	f.Eventually(selector).Should(gomega.HaveKey("holdfast.dev/closed"))
+
+	f.apply(clusterKind, "garage", clusterSpec+public+suspended, 1, 1)
+	f.Eventually(selector).ShouldNot(gomega.HaveKey("holdfast.dev/closed"))
+
+	f.apply(clusterKind, "garage", clusterSpec, 1, 1)
 	f.Eventually(exists).Should(gomega.BeFalse())
+}
+
+func TestSuspendedEditWidensNoService(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	const (
+		ranges    = ", network: {service: {type: LoadBalancer, loadBalancerSourceRanges: [%s]}}"
+		original  = `10.0.0.0/8, "fd00::/8"`
+		suspended = ", maintenance: {suspended: true}"
+	)
+	f := newFixture(t, 0)
+	f.startOperator(nil, nil)
+	f.startCluster(1)
+	admitted := func() []string { return env.Get(f, "garage", &corev1.Service{}).Spec.LoadBalancerSourceRanges }
+	waits := func() common.Waits { return env.Get(f, "garage", &v1beta2.GarageCluster{}).Status.Waits }
+	f.apply(clusterKind, "garage", clusterSpec+ranges, 1, 1, original)
+	f.Eventually(admitted).Should(gomega.HaveLen(2))
+
+	f.apply(clusterKind, "garage", clusterSpec+ranges+suspended, 1, 1, "0.0.0.0/0")
+
+	f.Eventually(waits).Should(gomega.ContainElement(
+		gomega.HaveField("Cause", "the waiting edit has removed fd00::/8 from Service garage")))
+	f.Expect(admitted()).To(gomega.ConsistOf("10.0.0.0/8"))
+
+	f.apply(clusterKind, "garage", clusterSpec+ranges+suspended, 1, 1, original)
+
+	f.Eventually(admitted).Should(gomega.ConsistOf("10.0.0.0/8", "fd00::/8"))
+	f.Eventually(waits).ShouldNot(gomega.ContainElement(gomega.HaveField("Operation", "Access")))
 }
 
 func TestBlockedEditOfAKeyEndsItsValidity(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/callout"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -111,8 +112,7 @@ func TestRemovedAccountLosesAccessAndKeepsItsStreams(t *testing.T) {
 	l.untilRefused("demo-0", asUser("admin"))
 }
 
-func TestRemovalOfStaticAuthThatStreamsBlockEndsTheLogins(t *testing.T) {
-	tier.Exhaustive(t)
+func TestRemovalOfStaticAuthThatStreamsBlockKeepsTheLogins(t *testing.T) {
 	t.Parallel()
 
 	l := start(t)
@@ -122,16 +122,17 @@ func TestRemovalOfStaticAuthThatStreamsBlockEndsTheLogins(t *testing.T) {
 
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.StaticAuth = nil })
 
-	l.untilRefused("demo-0", nats.UserInfo("app", oldPassword))
+	blocked := l.until("demo", "blocked", blockedBy(v1beta1.ReasonAccountInUse, "team/KEEP"))
+	l.Expect(blocked.Status.Waits).To(gomega.HaveEach(gomega.HaveField("Operation", "Validation")))
+	expectStoredMessages(t, l.appURL("demo-0", oldPassword))
 	l.untilRefused("demo-0")
-	l.until("demo", "blocked", blockedBy(v1beta1.ReasonAccountInUse, "team/KEEP"))
 
 	l.change("demo", l.useAuth(team))
 	l.untilSteady("demo")
 	expectStoredMessages(t, l.appURL("demo-0", oldPassword))
 }
 
-func TestRefusedRemovalOfStaticAuthEndsTheLogins(t *testing.T) {
+func TestRefusedRemovalOfStaticAuthKeepsTheLogins(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()
 
@@ -148,7 +149,7 @@ func TestRefusedRemovalOfStaticAuthEndsTheLogins(t *testing.T) {
 	})
 
 	l.until("demo", "blocked", needsConsent)
-	l.untilRefused("demo-0", nats.UserInfo("app", oldPassword))
+	l.mustLogin(nats.UserInfo("app", oldPassword)).Close()
 	l.untilRefused("demo-0")
 
 	l.change("demo", l.useAuth(`users: [`+appUser+`]`))
@@ -268,17 +269,20 @@ func TestRestartOnlyChangeDelaysNoRevocation(t *testing.T) {
 	l.Expect(l.stops(from)).To(gomega.HaveLen(1))
 }
 
-func TestReplacedTokenEndsAlthoughItsSuccessorIsMissing(t *testing.T) {
+func TestTokenStaysUntilItsSuccessorExists(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()
 
 	l := start(t)
 	l.startWithAuth(loginToken)
+	from := l.mark()
 
 	l.change("demo", l.useAuth(`tokenSecretRef: {name: absent, key: token}`))
 
-	l.untilTokenRefused("demo-0")
+	l.untilWait("NewSecretReady", "stays valid for the token")
+	l.mustLogin(nats.Token(oldPassword)).Close()
 	l.untilRefused("demo-0")
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
 
 	l.change("demo", l.useAuth(`tokenSecretRef: {name: logins, key: other}`))
 	l.untilSteady("demo")
@@ -327,12 +331,14 @@ func TestBlockedEditStillClosesTheNetwork(t *testing.T) {
 	l.Expect(peers()).To(gomega.ContainElement(kept))
 	l.Expect(peers()).NotTo(gomega.ContainElement(gomega.BeElementOf(removed, added)))
 	l.Expect(env.Get(l, "demo", &corev1.Service{}).Spec.Type).To(gomega.Equal(corev1.ServiceTypeClusterIP))
-	l.Expect(l.Client.Get(t.Context(), l.Key("demo-websocket"), &corev1.Service{})).
-		To(gomega.Satisfy(apierrors.IsNotFound))
+	l.Expect(env.Get(l, "demo-websocket", &corev1.Service{}).Spec.Selector).To(gomega.HaveKey("holdfast.dev/closed"))
+	l.untilWait(reach.GateApplied.Name, "10.2.0.0/16 on port 4222")
 
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.ExtraConfig.Inline = nil })
 	l.untilSteady("demo")
 	l.Expect(peers()).To(gomega.ContainElements(kept, added))
+	l.Expect(l.Client.Get(t.Context(), l.Key("demo-websocket"), &corev1.Service{})).
+		To(gomega.Satisfy(apierrors.IsNotFound))
 }
 
 func TestBlockedEditCreatesTheFirstNetworkPolicy(t *testing.T) {

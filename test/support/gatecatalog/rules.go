@@ -15,7 +15,7 @@ const maxPatience = 2 * time.Hour
 // delegated names the gates that never need the user. Add one only if something else notices that it stays closed.
 var delegated = slices.Concat(
 	// Another operation of the same resource has a wait of its own.
-	strings.Fields(`AddedDisksMounted CycleSourceDrained CycleTurn DeletedNodeLeftLayout LostRoleRemoved
+	strings.Fields(`AddedDisksMounted CycleSourceDrained CycleTurn DeletedNodeLeftLayout EditApplied LostRoleRemoved
 		MetadataComplete NewCATrusted NodeIdle NodeReleased NodesAdded OldCARetired
 		NoOtherOperation OtherMembersReplicated OtherReplicasCopied PoolDrainStarted PoolLayoutSettled PoolMemberDrained
 		PoolMembersReady PoolReplacementReady PoolRoleFreed RolesKept ScaleDownTurn SiblingDrained

@@ -118,7 +118,7 @@ type ServiceTemplate struct {
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Annotations map[string]string `json:"annotations,omitempty"`
-	// loadBalancerSourceRanges lists the CIDRs that the load balancer admits. By default, it admits all.
+	// loadBalancerSourceRanges lists the CIDRs that the load balancer admits, such as 203.0.113.5/32. Defaults to all.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=256

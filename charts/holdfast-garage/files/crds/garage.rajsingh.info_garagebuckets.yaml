@@ -447,6 +447,7 @@ spec:
                         type: object
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to the object.
                         maxProperties: 64
@@ -473,6 +474,7 @@ spec:
                               minLength: 1
                               type: string
                             namespace:
+                              pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?)$
                               description: namespace defaults to that of the HTTPRoute.
                               maxLength: 63
                               minLength: 1
@@ -484,6 +486,7 @@ spec:
                               minimum: 1
                               type: integer
                             sectionName:
+                              pattern: ^([-a-z\d.]+)$
                               description: sectionName selects one listener by name.
                               maxLength: 253
                               minLength: 1
@@ -529,6 +532,7 @@ spec:
                         maxProperties: 64
                         type: object
                       ingressClassName:
+                        pattern: ^([-a-z\d.]+)$
                         description: ingressClassName is the IngressClass. Defaults
                           to the default IngressClass.
                         maxLength: 253
@@ -536,11 +540,13 @@ spec:
                         type: string
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to the object.
                         maxProperties: 64
                         type: object
                       tlsSecretName:
+                        pattern: ^([-a-z\d.]+)$
                         description: tlsSecretName names the Secret with a certificate
                           for all hostnames. By default, the Ingress has no TLS.
                         maxLength: 253

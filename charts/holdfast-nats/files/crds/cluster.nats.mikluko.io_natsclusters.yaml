@@ -195,6 +195,7 @@ spec:
                   namespace and the backup Jobs of the cluster's namespace. It is also the default for the WebSocket and MQTT ports.
                   If it is empty, every peer is allowed, unless another NetworkPolicy selects the servers. Mutable.
                 items:
+                  minProperties: 1
                   description: |-
                     NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
                     fields are allowed
@@ -205,6 +206,7 @@ spec:
                         neither of the other fields can be.
                       properties:
                         cidr:
+                          pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                           description: |-
                             cidr is a string representing the IPBlock
                             Valid examples are "192.168.1.0/24" or "2001:db8::/64"
@@ -215,6 +217,7 @@ spec:
                             Valid examples are "192.168.1.0/24" or "2001:db8::/64"
                             Except values will be rejected if they are outside the cidr range
                           items:
+                            pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                             type: string
                           type: array
                           x-kubernetes-list-type: atomic
@@ -239,10 +242,12 @@ spec:
                               relates the key and values.
                             properties:
                               key:
+                                pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                 description: key is the label key that the selector
                                   applies to.
                                 type: string
                               operator:
+                                enum: [In, NotIn, Exists, DoesNotExist]
                                 description: |-
                                   operator represents a key's relationship to a set of values.
                                   Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -254,6 +259,7 @@ spec:
                                   the values array must be empty. This array is replaced during a strategic
                                   merge patch.
                                 items:
+                                  pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                   type: string
                                 type: array
                                 x-kubernetes-list-type: atomic
@@ -265,6 +271,7 @@ spec:
                           x-kubernetes-list-type: atomic
                         matchLabels:
                           additionalProperties:
+                            pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                             type: string
                           description: |-
                             matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -291,10 +298,12 @@ spec:
                               relates the key and values.
                             properties:
                               key:
+                                pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                 description: key is the label key that the selector
                                   applies to.
                                 type: string
                               operator:
+                                enum: [In, NotIn, Exists, DoesNotExist]
                                 description: |-
                                   operator represents a key's relationship to a set of values.
                                   Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -306,6 +315,7 @@ spec:
                                   the values array must be empty. This array is replaced during a strategic
                                   merge patch.
                                 items:
+                                  pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                   type: string
                                 type: array
                                 x-kubernetes-list-type: atomic
@@ -317,6 +327,7 @@ spec:
                           x-kubernetes-list-type: atomic
                         matchLabels:
                           additionalProperties:
+                            pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                             type: string
                           description: |-
                             matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -349,6 +360,7 @@ spec:
                       from lists additional peers that the NetworkPolicy allows to reach the metrics port. By default, only the
                       controller's namespace can. Mutable.
                     items:
+                      minProperties: 1
                       description: |-
                         NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
                         fields are allowed
@@ -359,6 +371,7 @@ spec:
                             neither of the other fields can be.
                           properties:
                             cidr:
+                              pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                               description: |-
                                 cidr is a string representing the IPBlock
                                 Valid examples are "192.168.1.0/24" or "2001:db8::/64"
@@ -369,6 +382,7 @@ spec:
                                 Valid examples are "192.168.1.0/24" or "2001:db8::/64"
                                 Except values will be rejected if they are outside the cidr range
                               items:
+                                pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                                 type: string
                               type: array
                               x-kubernetes-list-type: atomic
@@ -393,10 +407,12 @@ spec:
                                   relates the key and values.
                                 properties:
                                   key:
+                                    pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                     description: key is the label key that the selector
                                       applies to.
                                     type: string
                                   operator:
+                                    enum: [In, NotIn, Exists, DoesNotExist]
                                     description: |-
                                       operator represents a key's relationship to a set of values.
                                       Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -408,6 +424,7 @@ spec:
                                       the values array must be empty. This array is replaced during a strategic
                                       merge patch.
                                     items:
+                                      pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
@@ -419,6 +436,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             matchLabels:
                               additionalProperties:
+                                pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                 type: string
                               description: |-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -445,10 +463,12 @@ spec:
                                   relates the key and values.
                                 properties:
                                   key:
+                                    pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                     description: key is the label key that the selector
                                       applies to.
                                     type: string
                                   operator:
+                                    enum: [In, NotIn, Exists, DoesNotExist]
                                     description: |-
                                       operator represents a key's relationship to a set of values.
                                       Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -460,6 +480,7 @@ spec:
                                       the values array must be empty. This array is replaced during a strategic
                                       merge patch.
                                     items:
+                                      pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
@@ -471,6 +492,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             matchLabels:
                               additionalProperties:
+                                pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                 type: string
                               description: |-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -513,6 +535,7 @@ spec:
                     properties:
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to the PodMonitor, so that Prometheus
                           selects it.
@@ -644,6 +667,7 @@ spec:
                       use spec.clientsFrom, and the other ports allow every peer, unless another NetworkPolicy selects the servers.
                       Changing it restarts no server.
                     items:
+                      minProperties: 1
                       description: |-
                         NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
                         fields are allowed
@@ -654,6 +678,7 @@ spec:
                             neither of the other fields can be.
                           properties:
                             cidr:
+                              pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                               description: |-
                                 cidr is a string representing the IPBlock
                                 Valid examples are "192.168.1.0/24" or "2001:db8::/64"
@@ -664,6 +689,7 @@ spec:
                                 Valid examples are "192.168.1.0/24" or "2001:db8::/64"
                                 Except values will be rejected if they are outside the cidr range
                               items:
+                                pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                                 type: string
                               type: array
                               x-kubernetes-list-type: atomic
@@ -688,10 +714,12 @@ spec:
                                   relates the key and values.
                                 properties:
                                   key:
+                                    pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                     description: key is the label key that the selector
                                       applies to.
                                     type: string
                                   operator:
+                                    enum: [In, NotIn, Exists, DoesNotExist]
                                     description: |-
                                       operator represents a key's relationship to a set of values.
                                       Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -703,6 +731,7 @@ spec:
                                       the values array must be empty. This array is replaced during a strategic
                                       merge patch.
                                     items:
+                                      pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
@@ -714,6 +743,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             matchLabels:
                               additionalProperties:
+                                pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                 type: string
                               description: |-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -740,10 +770,12 @@ spec:
                                   relates the key and values.
                                 properties:
                                   key:
+                                    pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                     description: key is the label key that the selector
                                       applies to.
                                     type: string
                                   operator:
+                                    enum: [In, NotIn, Exists, DoesNotExist]
                                     description: |-
                                       operator represents a key's relationship to a set of values.
                                       Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -755,6 +787,7 @@ spec:
                                       the values array must be empty. This array is replaced during a strategic
                                       merge patch.
                                     items:
+                                      pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
@@ -766,6 +799,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             matchLabels:
                               additionalProperties:
+                                pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                 type: string
                               description: |-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -820,14 +854,17 @@ spec:
                         maxProperties: 64
                         type: object
                       loadBalancerClass:
+                        pattern: ^((([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                         description: loadBalancerClass selects the load balancer implementation.
                           To change it, also delete the Service.
                         maxLength: 317
                         type: string
                       loadBalancerSourceRanges:
                         description: loadBalancerSourceRanges lists the CIDRs that
-                          the load balancer admits. By default, it admits all.
+                          the load balancer admits, such as 203.0.113.5/32. Defaults
+                          to all.
                         items:
+                          pattern: ^( *(((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])) *)$
                           maxLength: 64
                           minLength: 1
                           type: string
@@ -1123,6 +1160,7 @@ spec:
                             type: object
                           labels:
                             additionalProperties:
+                              pattern: ^([-\w.]{0,63})$
                               type: string
                             description: labels are added to the object. They cannot
                               override those that the controller sets.
@@ -1463,6 +1501,7 @@ spec:
                       use spec.clientsFrom, and the other ports allow every peer, unless another NetworkPolicy selects the servers.
                       Changing it restarts no server.
                     items:
+                      minProperties: 1
                       description: |-
                         NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
                         fields are allowed
@@ -1473,6 +1512,7 @@ spec:
                             neither of the other fields can be.
                           properties:
                             cidr:
+                              pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                               description: |-
                                 cidr is a string representing the IPBlock
                                 Valid examples are "192.168.1.0/24" or "2001:db8::/64"
@@ -1483,6 +1523,7 @@ spec:
                                 Valid examples are "192.168.1.0/24" or "2001:db8::/64"
                                 Except values will be rejected if they are outside the cidr range
                               items:
+                                pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                                 type: string
                               type: array
                               x-kubernetes-list-type: atomic
@@ -1507,10 +1548,12 @@ spec:
                                   relates the key and values.
                                 properties:
                                   key:
+                                    pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                     description: key is the label key that the selector
                                       applies to.
                                     type: string
                                   operator:
+                                    enum: [In, NotIn, Exists, DoesNotExist]
                                     description: |-
                                       operator represents a key's relationship to a set of values.
                                       Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -1522,6 +1565,7 @@ spec:
                                       the values array must be empty. This array is replaced during a strategic
                                       merge patch.
                                     items:
+                                      pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
@@ -1533,6 +1577,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             matchLabels:
                               additionalProperties:
+                                pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                 type: string
                               description: |-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -1559,10 +1604,12 @@ spec:
                                   relates the key and values.
                                 properties:
                                   key:
+                                    pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                     description: key is the label key that the selector
                                       applies to.
                                     type: string
                                   operator:
+                                    enum: [In, NotIn, Exists, DoesNotExist]
                                     description: |-
                                       operator represents a key's relationship to a set of values.
                                       Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -1574,6 +1621,7 @@ spec:
                                       the values array must be empty. This array is replaced during a strategic
                                       merge patch.
                                     items:
+                                      pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
@@ -1585,6 +1633,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             matchLabels:
                               additionalProperties:
+                                pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                 type: string
                               description: |-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -1609,14 +1658,17 @@ spec:
                         maxProperties: 64
                         type: object
                       loadBalancerClass:
+                        pattern: ^((([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                         description: loadBalancerClass selects the load balancer implementation.
                           To change it, also delete the Service.
                         maxLength: 317
                         type: string
                       loadBalancerSourceRanges:
                         description: loadBalancerSourceRanges lists the CIDRs that
-                          the load balancer admits. By default, it admits all.
+                          the load balancer admits, such as 203.0.113.5/32. Defaults
+                          to all.
                         items:
+                          pattern: ^( *(((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])) *)$
                           maxLength: 64
                           minLength: 1
                           type: string
@@ -1778,6 +1830,7 @@ spec:
                       from lists additional peers that the NetworkPolicy allows to reach the monitoring port, such as KEDA. They can
                       read the names and statistics of every account's streams and clients. Mutable.
                     items:
+                      minProperties: 1
                       description: |-
                         NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
                         fields are allowed
@@ -1788,6 +1841,7 @@ spec:
                             neither of the other fields can be.
                           properties:
                             cidr:
+                              pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                               description: |-
                                 cidr is a string representing the IPBlock
                                 Valid examples are "192.168.1.0/24" or "2001:db8::/64"
@@ -1798,6 +1852,7 @@ spec:
                                 Valid examples are "192.168.1.0/24" or "2001:db8::/64"
                                 Except values will be rejected if they are outside the cidr range
                               items:
+                                pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                                 type: string
                               type: array
                               x-kubernetes-list-type: atomic
@@ -1822,10 +1877,12 @@ spec:
                                   relates the key and values.
                                 properties:
                                   key:
+                                    pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                     description: key is the label key that the selector
                                       applies to.
                                     type: string
                                   operator:
+                                    enum: [In, NotIn, Exists, DoesNotExist]
                                     description: |-
                                       operator represents a key's relationship to a set of values.
                                       Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -1837,6 +1894,7 @@ spec:
                                       the values array must be empty. This array is replaced during a strategic
                                       merge patch.
                                     items:
+                                      pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
@@ -1848,6 +1906,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             matchLabels:
                               additionalProperties:
+                                pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                 type: string
                               description: |-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -1874,10 +1933,12 @@ spec:
                                   relates the key and values.
                                 properties:
                                   key:
+                                    pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                     description: key is the label key that the selector
                                       applies to.
                                     type: string
                                   operator:
+                                    enum: [In, NotIn, Exists, DoesNotExist]
                                     description: |-
                                       operator represents a key's relationship to a set of values.
                                       Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -1889,6 +1950,7 @@ spec:
                                       the values array must be empty. This array is replaced during a strategic
                                       merge patch.
                                     items:
+                                      pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
@@ -1900,6 +1962,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             matchLabels:
                               additionalProperties:
+                                pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                 type: string
                               description: |-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -1929,6 +1992,7 @@ spec:
                       use spec.clientsFrom, and the other ports allow every peer, unless another NetworkPolicy selects the servers.
                       Changing it restarts no server.
                     items:
+                      minProperties: 1
                       description: |-
                         NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
                         fields are allowed
@@ -1939,6 +2003,7 @@ spec:
                             neither of the other fields can be.
                           properties:
                             cidr:
+                              pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                               description: |-
                                 cidr is a string representing the IPBlock
                                 Valid examples are "192.168.1.0/24" or "2001:db8::/64"
@@ -1949,6 +2014,7 @@ spec:
                                 Valid examples are "192.168.1.0/24" or "2001:db8::/64"
                                 Except values will be rejected if they are outside the cidr range
                               items:
+                                pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                                 type: string
                               type: array
                               x-kubernetes-list-type: atomic
@@ -1973,10 +2039,12 @@ spec:
                                   relates the key and values.
                                 properties:
                                   key:
+                                    pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                     description: key is the label key that the selector
                                       applies to.
                                     type: string
                                   operator:
+                                    enum: [In, NotIn, Exists, DoesNotExist]
                                     description: |-
                                       operator represents a key's relationship to a set of values.
                                       Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -1988,6 +2056,7 @@ spec:
                                       the values array must be empty. This array is replaced during a strategic
                                       merge patch.
                                     items:
+                                      pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
@@ -1999,6 +2068,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             matchLabels:
                               additionalProperties:
+                                pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                 type: string
                               description: |-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -2025,10 +2095,12 @@ spec:
                                   relates the key and values.
                                 properties:
                                   key:
+                                    pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                     description: key is the label key that the selector
                                       applies to.
                                     type: string
                                   operator:
+                                    enum: [In, NotIn, Exists, DoesNotExist]
                                     description: |-
                                       operator represents a key's relationship to a set of values.
                                       Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -2040,6 +2112,7 @@ spec:
                                       the values array must be empty. This array is replaced during a strategic
                                       merge patch.
                                     items:
+                                      pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
@@ -2051,6 +2124,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             matchLabels:
                               additionalProperties:
+                                pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                 type: string
                               description: |-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -2075,14 +2149,17 @@ spec:
                         maxProperties: 64
                         type: object
                       loadBalancerClass:
+                        pattern: ^((([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                         description: loadBalancerClass selects the load balancer implementation.
                           To change it, also delete the Service.
                         maxLength: 317
                         type: string
                       loadBalancerSourceRanges:
                         description: loadBalancerSourceRanges lists the CIDRs that
-                          the load balancer admits. By default, it admits all.
+                          the load balancer admits, such as 203.0.113.5/32. Defaults
+                          to all.
                         items:
+                          pattern: ^( *(((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])) *)$
                           maxLength: 64
                           minLength: 1
                           type: string
@@ -2268,6 +2345,7 @@ spec:
                         type: object
                       labels:
                         additionalProperties:
+                          pattern: ^([-\w.]{0,63})$
                           type: string
                         description: labels are added to the object. They cannot override
                           those that the controller sets.
@@ -2482,14 +2560,16 @@ spec:
                     maxProperties: 64
                     type: object
                   loadBalancerClass:
+                    pattern: ^((([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                     description: loadBalancerClass selects the load balancer implementation.
                       To change it, also delete the Service.
                     maxLength: 317
                     type: string
                   loadBalancerSourceRanges:
                     description: loadBalancerSourceRanges lists the CIDRs that the
-                      load balancer admits. By default, it admits all.
+                      load balancer admits, such as 203.0.113.5/32. Defaults to all.
                     items:
+                      pattern: ^( *(((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])) *)$
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -3773,6 +3853,7 @@ spec:
                       use spec.clientsFrom, and the other ports allow every peer, unless another NetworkPolicy selects the servers.
                       Changing it restarts no server.
                     items:
+                      minProperties: 1
                       description: |-
                         NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
                         fields are allowed
@@ -3783,6 +3864,7 @@ spec:
                             neither of the other fields can be.
                           properties:
                             cidr:
+                              pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                               description: |-
                                 cidr is a string representing the IPBlock
                                 Valid examples are "192.168.1.0/24" or "2001:db8::/64"
@@ -3793,6 +3875,7 @@ spec:
                                 Valid examples are "192.168.1.0/24" or "2001:db8::/64"
                                 Except values will be rejected if they are outside the cidr range
                               items:
+                                pattern: ^((((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])))$
                                 type: string
                               type: array
                               x-kubernetes-list-type: atomic
@@ -3817,10 +3900,12 @@ spec:
                                   relates the key and values.
                                 properties:
                                   key:
+                                    pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                     description: key is the label key that the selector
                                       applies to.
                                     type: string
                                   operator:
+                                    enum: [In, NotIn, Exists, DoesNotExist]
                                     description: |-
                                       operator represents a key's relationship to a set of values.
                                       Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -3832,6 +3917,7 @@ spec:
                                       the values array must be empty. This array is replaced during a strategic
                                       merge patch.
                                     items:
+                                      pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
@@ -3843,6 +3929,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             matchLabels:
                               additionalProperties:
+                                pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                 type: string
                               description: |-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -3869,10 +3956,12 @@ spec:
                                   relates the key and values.
                                 properties:
                                   key:
+                                    pattern: ^(([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])$
                                     description: key is the label key that the selector
                                       applies to.
                                     type: string
                                   operator:
+                                    enum: [In, NotIn, Exists, DoesNotExist]
                                     description: |-
                                       operator represents a key's relationship to a set of values.
                                       Valid operators are In, NotIn, Exists and DoesNotExist.
@@ -3884,6 +3973,7 @@ spec:
                                       the values array must be empty. This array is replaced during a strategic
                                       merge patch.
                                     items:
+                                      pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
@@ -3895,6 +3985,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             matchLabels:
                               additionalProperties:
+                                pattern: ^((([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                                 type: string
                               description: |-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
@@ -3919,14 +4010,17 @@ spec:
                         maxProperties: 64
                         type: object
                       loadBalancerClass:
+                        pattern: ^((([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?)$
                         description: loadBalancerClass selects the load balancer implementation.
                           To change it, also delete the Service.
                         maxLength: 317
                         type: string
                       loadBalancerSourceRanges:
                         description: loadBalancerSourceRanges lists the CIDRs that
-                          the load balancer admits. By default, it admits all.
+                          the load balancer admits, such as 203.0.113.5/32. Defaults
+                          to all.
                         items:
+                          pattern: ^( *(((25[0-5]|2[0-4]\d|[01]?\d?\d)\.){3}(25[0-5]|2[0-4]\d|[01]?\d?\d)/(3[0-2]|[0-2]?[0-9])|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}|([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?::([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){0,6})?|[0-9A-Fa-f:]+:\d+(\.\d+){3})/(12[0-8]|1[01][0-9]|0?[0-9]?[0-9])) *)$
                           maxLength: 64
                           minLength: 1
                           type: string

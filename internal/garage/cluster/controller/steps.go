@@ -86,7 +86,9 @@ func (r *reconciliation) syncS3Exposure(ctx context.Context) outcome.Outcome {
 }
 
 func (r *reconciliation) narrowServices(ctx context.Context) outcome.Outcome {
-	return step.Fail(r.snap.Cluster, workload.NarrowServices(ctx, r.env, r.snap.Cluster))
+	changes, err := workload.NarrowServices(ctx, r.env, r.snap.Cluster)
+	r.out.report.Access = &changes
+	return step.Fail(r.snap.Cluster, err)
 }
 
 func (r *reconciliation) reclaimObjects(ctx context.Context) outcome.Outcome {

@@ -294,6 +294,10 @@ func checkTemplate(node string, t template) error {
 		return refuseNode(node, "spec.image", "%q is not a valid image reference", t.image)
 	}
 
+	if isTrue(t.logging.Journald) {
+		return refuseNode(node, "spec.logging.journald", "cannot be true, because Garage would find no journal and exit")
+	}
+
 	for _, variable := range t.Env {
 		if reserved[variable.Name] {
 			return refuseNode(node, "spec.env["+variable.Name+"]", "is reserved for the operator")

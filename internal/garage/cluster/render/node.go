@@ -147,6 +147,9 @@ func (p *Plan) statefulSet(node *v1beta1.GarageNode, t template, disks volumes) 
 		podLabels[v1beta2.LabelScaleTarget] = v1beta2.ScaleTargetStorage
 	}
 
+	pod := p.podSpec(t, "", disks) // the ConfigMap's name is set by stamp
+	podspec.SelectMembers(&pod, inTier(SelectNodes(p.cluster.Name), tierOf(node)))
+
 	return &appsv1.StatefulSet{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "apps/v1", Kind: "StatefulSet"},
 		ObjectMeta: metav1.ObjectMeta{Name: node.Name, Namespace: p.cluster.Namespace, Labels: labels},
@@ -163,8 +166,7 @@ func (p *Plan) statefulSet(node *v1beta1.GarageNode, t template, disks volumes) 
 			VolumeClaimTemplates: templates(p.cluster.Name, node.Name, disks),
 			Template: corev1.PodTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{Labels: podLabels, Annotations: t.PodAnnotations},
-				// The ConfigMap's name is set by stamp.
-				Spec: p.podSpec(t, "", disks),
+				Spec:       pod,
 			},
 		},
 	}

@@ -97,9 +97,6 @@ func (p *Plan) env(t template) []corev1.EnvVar {
 	if isTrue(t.logging.Syslog) {
 		own = append(own, corev1.EnvVar{Name: "GARAGE_LOG_TO_SYSLOG", Value: "true"})
 	}
-	if isTrue(t.logging.Journald) {
-		own = append(own, corev1.EnvVar{Name: "GARAGE_LOG_TO_JOURNALD", Value: "true"})
-	}
 
 	own = append(own, secretEnv("GARAGE_RPC_SECRET", p.rpc), secretEnv("GARAGE_ADMIN_TOKEN", p.admin))
 	if p.metrics.Name != "" {

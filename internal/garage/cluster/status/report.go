@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -32,6 +33,8 @@ import (
 type Report struct {
 	// Cluster is the GarageCluster as read from the API server.
 	Cluster *v1beta2.GarageCluster
+	// Access describes the Services that admit fewer clients although the spec is not applied. nil keeps their waits.
+	Access *reach.Changes
 	// Wanted names the GarageNodes that the operator should create.
 	Wanted []string
 	// Nodes are the GarageNodes and their objects, or nil if they could not be read.

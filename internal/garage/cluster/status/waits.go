@@ -34,6 +34,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -95,6 +96,9 @@ func (r Report) operationWaits() map[string][]wait.Wait {
 	}
 	if r.OutOfService != nil {
 		found[outofservice.Operation] = r.OutOfService.Waits
+	}
+	if r.Access != nil {
+		found[reach.Operation] = r.Access.Waits(r.Cluster, r.Cluster.Status.Waits)
 	}
 	if r.deletionEvaluated() {
 		found[deletion.Operation] = r.Deletion.Waits(r.Cluster.Namespace)

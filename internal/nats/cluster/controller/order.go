@@ -28,8 +28,8 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 	}
 
 	preparation := r.runUntilStop(ctx,
-		r.followIsolation, // also while the cluster is blocked or suspended
-		r.guardDeletion,   // before any server is created
+		r.observeIsolation,
+		r.guardDeletion, // before any server is created
 	)
 	if preparation.Stops() {
 		return preparation
@@ -42,12 +42,11 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 	if r.snap.Known().CheckRecordFormat().Blocks() {
 		steps = r.downgradedSteps()
 	}
-	out := r.runUntilStop(ctx, steps...)
+	out := r.runPhases(ctx, steps)
 
 	// These run however those steps ended, because access is removed, certificates expire and Nodes vanish while a
-	// cluster is blocked.
-	r.revokeLogins(ctx)
-	r.narrowNetwork(ctx)
+	// cluster is blocked. They change nothing in a cluster that follows its spec.
+	r.narrowNetwork(ctx, out)
 	r.renewCertificates(ctx, out)
 	r.withdrawClientCAs(ctx, out)
 	r.restartForCredentials(ctx, out)
@@ -55,70 +54,97 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 	return out
 }
 
+// phases groups the steps by what they need.
+type phases struct {
+	// basics need only the snapshot. If one of them stops, no other phase runs.
+	basics []stepFunc
+	// checks read the references, and reject an edit before any of its objects, even a certificate, is written.
+	checks []stepFunc
+	// upkeep continues while the checks block, which can last for a long time.
+	upkeep []stepFunc
+	// changes apply the spec.
+	changes []stepFunc
+}
+
+// runPhases runs the phases in order. The logins follow the checks, whatever their verdict, so that no later step can
+// delay a revocation.
+func (r *reconciliation) runPhases(ctx context.Context, steps phases) outcome.Outcome {
+	if basics := r.runUntilStop(ctx, steps.basics...); basics.Stops() {
+		return r.syncAccounts(ctx, basics)
+	}
+
+	verdict := r.syncAccounts(ctx, r.runUntilStop(ctx, steps.checks...))
+	if upkeep := r.runUntilStop(ctx, steps.upkeep...); upkeep.Stops() {
+		return upkeep
+	}
+	if verdict.Stops() {
+		return verdict
+	}
+	return r.runUntilStop(ctx, steps.changes...)
+}
+
 // convergingSteps returns the steps that move a cluster towards its spec.
-func (r *reconciliation) convergingSteps() []stepFunc {
-	return []stepFunc{
-		// These steps come before the checks of the spec, which can block for a long time.
-		r.reclaimObjects,
-		r.startScaledServers,
-		r.syncBudget,
-		r.recordEncryptionKeys,
-		r.syncAccounts, // it revokes access
-		r.restartUncheckedServer,
-		r.moveLeaders,
-		r.repairReplicas,
-		r.verifyFiles,
+func (r *reconciliation) convergingSteps() phases {
+	return phases{
+		basics: []stepFunc{
+			r.reclaimObjects,
+			r.startScaledServers,
+			r.syncBudget,
+			r.recordEncryptionKeys,
+		},
+		checks: []stepFunc{
+			r.observeLinks,
+			r.reviewAccounts,
+			r.prepareRenderInput,
+			r.resolveTrust,
+			r.resolveLinks,
+			r.readExtraConfig,
+			r.readExtraFiles,
+			r.readEncryptionKeys,
+			r.compareStorageClasses, // checkSpec rejects a change that needs new volumes, if servers cannot be replaced
+			r.checkSpec,
+		},
+		upkeep: []stepFunc{
+			r.restartUncheckedServer,
+			r.moveLeaders,
+			r.repairReplicas,
+			r.verifyFiles,
+		},
+		changes: []stepFunc{
+			// Create what is missing.
+			r.ensureCertificates,
+			r.ensureSystemUsers,
+			r.renderSpec,
+			r.syncWorkloads,
 
-		// Read the references, and reject an unsupported change before any object, even a certificate, is written.
-		r.observeLinks,
-		r.prepareRenderInput,
-		r.resolveTrust,
-		r.resolveLinks,
-		r.readExtraConfig,
-		r.readExtraFiles,
-		r.readEncryptionKeys,
-		r.compareStorageClasses, // checkSpec rejects a change that needs new volumes, if servers cannot be replaced
-		r.checkSpec,
-
-		// Create what is missing.
-		r.ensureCertificates,
-		r.ensureSystemUsers,
-		r.renderSpec,
-		r.syncWorkloads,
-
-		// Change the existing servers.
-		r.awaitTakeover,
-		r.expandPVCs,
-		r.reloadServers,
-		r.prepareRollout,
-		r.recoverServers, // directly before the step that takes up its request
-		r.removeServer,
-		r.rollOut,
-		r.restartStuckServer,
+			// Change the existing servers.
+			r.awaitTakeover,
+			r.expandPVCs,
+			r.reloadServers,
+			r.prepareRollout,
+			r.recoverServers, // directly before the step that takes up its request
+			r.removeServer,
+			r.rollOut,
+			r.restartStuckServer,
+		},
 	}
 }
 
 // suspendedSteps returns the steps that continue during a suspension. None of them starts or stops a server.
-func (r *reconciliation) suspendedSteps() []stepFunc {
-	return []stepFunc{
-		r.reclaimObjects,
-		r.syncBudget,
-		r.recordEncryptionKeys,
-		r.syncAccounts,
-		r.verifyFiles,
-		r.observeLinks,
-		r.awaitResume,
+func (r *reconciliation) suspendedSteps() phases {
+	return phases{
+		basics: []stepFunc{r.reclaimObjects, r.syncBudget, r.recordEncryptionKeys},
+		checks: []stepFunc{r.observeLinks, r.reviewAccounts, r.awaitResume},
+		upkeep: []stepFunc{r.verifyFiles},
 	}
 }
 
 // downgradedSteps returns the steps that continue while the servers have the records of a newer operator. None of them
 // writes to a PVC.
-func (r *reconciliation) downgradedSteps() []stepFunc {
-	return []stepFunc{
-		r.syncBudget,
-		r.syncAccounts,
-		r.observeLinks,
-		r.awaitNewerOperator,
+func (r *reconciliation) downgradedSteps() phases {
+	return phases{
+		basics: []stepFunc{r.syncBudget},
+		checks: []stepFunc{r.observeLinks, r.awaitNewerOperator},
 	}
 }
 

@@ -111,6 +111,14 @@ func (r *reconciliation) noteFailure(out outcome.Outcome) {
 	}
 }
 
+// noteError reports that access could not be ended, even if the error may pass. The next poll tries again. A preview
+// knows the reason for the block without that.
+func (r *reconciliation) noteError(err error) {
+	if failed := step.Fail(r.cluster, err); !r.env.DryRun {
+		r.report.Failure = step.First(r.report.Failure, step.First(failed.Waits...), failed.Outage)
+	}
+}
+
 // explain reports the problem that ended the steps. For a blocked cluster it returns outcome.Continue, which leaves the
 // polling interval to the report.
 func (r *reconciliation) explain(out outcome.Outcome) outcome.Outcome {

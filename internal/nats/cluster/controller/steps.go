@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -54,19 +55,17 @@ type reconciliation struct {
 	snap           observe.Snapshot      // observeServers
 	damage         damage.Result         // observeServers
 	zones          zones.Result          // observeServers
-	isolation      isolation.Result      // followIsolation
+	isolation      isolation.Result      // observeIsolation
 	budget         evictions.Budget      // syncBudget
+	accountsEdit   accounts.Edit         // reviewAccounts
 	accounts       accounts.Result       // syncAccounts
-	syncedAccounts bool                  // syncAccounts
 	connections    links.Observation     // observeLinks
 	supercluster   workload.Supercluster // resolveLinks
 	generatesUsers bool                  // checkSpec
-	isSpecRefused  bool                  // checkSpec
 	certs          certificates.Result   // ensureCertificates
 	rendered       *render.Output        // renderSpec
 	nameConflict   wait.Wait             // syncWorkloads
 	volumesInUse   []wait.Wait           // syncWorkloads
-	syncedNetwork  bool                  // syncWorkloads
 	volumes        storage.Expansion     // expandPVCs
 	monitored      observe.Snapshot      // reloadServers: like snap, but also if the system user is refused
 	changes        reload.Plan           // reloadServers
@@ -124,18 +123,14 @@ func (r *reconciliation) observeServers(ctx context.Context) {
 	r.report.Zones = r.zones
 }
 
-// followIsolation narrows the NetworkPolicy for as long as another policy selects the servers. A failed write stops no
-// other step.
-func (r *reconciliation) followIsolation(ctx context.Context) outcome.Outcome {
+// observeIsolation finds the other NetworkPolicies that select the servers.
+func (r *reconciliation) observeIsolation(ctx context.Context) outcome.Outcome {
 	result, err := isolation.Read(ctx, r.Client, r.cluster, r.snap.Known(), r.AssumeDefaultDeny)
 	if err != nil {
 		return step.Fail(r.cluster, err)
 	}
 	r.isolation = result
 	r.report.Isolation = &result
-
-	err = result.Follow(ctx, r.env, r.cluster, r.Namespace, r.Mesh)
-	r.noteFailure(outcome.Continue().With(step.Fail(r.cluster, err).Waits...))
 	return outcome.Continue()
 }
 
@@ -187,24 +182,32 @@ func (r *reconciliation) recordEncryptionKeys(ctx context.Context) outcome.Outco
 	return step.Fail(r.cluster, err)
 }
 
-func (r *reconciliation) syncAccounts(ctx context.Context) outcome.Outcome {
-	result, out := accounts.Run(ctx, r.env, r.snap)
-	r.accounts = result
-	r.syncedAccounts = true
-	r.report.Accounts = result
+func (r *reconciliation) reviewAccounts(ctx context.Context) outcome.Outcome {
+	edit, out := accounts.Review(ctx, r.env, r.snap)
+	r.accountsEdit = edit
 	return out
 }
 
-// revokeLogins stands in for syncAccounts if the steps have stopped before it, and for the rollout that a refused spec
-// without staticAuth does not get.
-func (r *reconciliation) revokeLogins(ctx context.Context) {
-	switch {
-	case r.isSpecRefused && r.cluster.Spec.StaticAuth == nil:
-		r.accounts = accounts.RevokeAll(ctx, r.env, r.snap)
-	case !r.syncedAccounts:
-		r.accounts = accounts.Revoke(ctx, r.env, r.snap)
+// syncAccounts applies the logins of the spec or, if the verdict of the earlier steps stops, those that the running
+// spec has too. It returns the verdict, unless only its own write has failed.
+func (r *reconciliation) syncAccounts(ctx context.Context, verdict outcome.Outcome) outcome.Outcome {
+	if verdict.Stops() {
+		r.accountsEdit = accounts.Edit{}
 	}
-	r.report.Accounts = r.accounts
+
+	result, err := accounts.Apply(ctx, r.env, r.snap, r.accountsEdit)
+	r.accounts = result
+	r.report.Accounts = result
+	r.input.AccountsRevision = result.Revision
+	r.input.Callout = result.Callout
+	if !verdict.Stops() {
+		return step.Fail(r.cluster, err)
+	}
+
+	if err != nil {
+		r.noteError(fmt.Errorf("ending the logins that the spec removes: %w", err))
+	}
+	return verdict
 }
 
 // verifyFiles advances the scans of the servers' files, and adds their findings to the damage.
@@ -242,11 +245,9 @@ func (r *reconciliation) prepareRenderInput(context.Context) outcome.Outcome {
 		Expanding:           storage.SmallestUndersized(r.cluster, r.snap.Known()),
 		Grown:               storage.Grown(r.cluster, r.snap.Known()),
 		Regrowing:           storage.Regrowing(r.snap),
-		AccountsRevision:    r.accounts.Revision,
-		RetainedAccounts:    r.accounts.Retained,
+		RetainedAccounts:    r.accountsEdit.Retained,
 		Zones:               r.zones.Of,
 		AwaitsTags:          !r.env.DryRun && zones.AwaitsTags(r.snap), // a preview shows the restart
-		Callout:             r.accounts.Callout,
 	}
 	return outcome.Continue()
 }
@@ -289,16 +290,8 @@ func (r *reconciliation) readEncryptionKeys(ctx context.Context) outcome.Outcome
 	return step.Block(blocker)
 }
 
-// checkSpec stops if the spec is invalid or unsafe for the existing servers.
+// checkSpec stops if the spec is invalid or unsafe for the existing servers. It renders the spec without certificates.
 func (r *reconciliation) checkSpec(ctx context.Context) outcome.Outcome {
-	out := r.trySpec(ctx)
-	blocker := step.First(out.Waits...)
-	r.isSpecRefused = blocker.Blocks() && blocker.Gate.NeedsUser() && !step.IsFailure(blocker)
-	return out
-}
-
-// trySpec renders the spec without certificates, and returns the first objection to the result.
-func (r *reconciliation) trySpec(ctx context.Context) outcome.Outcome {
 	rendered, out := workload.Render(r.snap, r.input, certificates.Result{})
 	if out.Stops() {
 		return out
@@ -339,7 +332,7 @@ func (r *reconciliation) ensureCertificates(ctx context.Context) outcome.Outcome
 // ensureSystemUsers generates the system users if the spec needs them. It adds a name conflict to r.certs instead of
 // stopping, so that syncWorkloads reports all foreign objects together.
 func (r *reconciliation) ensureSystemUsers(ctx context.Context) outcome.Outcome {
-	err := r.accounts.Conflict
+	err := r.accountsEdit.Conflict
 	if err == nil && r.generatesUsers {
 		r.input.SystemUsers, err = systemuser.Ensure(ctx, r.env, r.cluster)
 	}
@@ -381,7 +374,6 @@ func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
 
 	r.nameConflict = applied.Conflict
 	r.volumesInUse = applied.VolumesInUse
-	r.syncedNetwork = applied.Inventory != nil && !step.First(out.Waits...).Blocks() // an object may have been refused
 	r.noteFailure(outcome.Continue().With(applied.VolumesInUse...).With(applied.Conflict))
 	r.report.Rendered = r.rendered
 	r.report.Workload = plan
@@ -401,21 +393,23 @@ func (r *reconciliation) renewCertificates(ctx context.Context, end outcome.Outc
 	r.report.Rotations = r.certs.Rotations
 }
 
-// withdrawClientCAs stands in for reloadServers if that has not run, or has left a server to the rollout.
+// withdrawClientCAs ends the trust in removed client CAs on the servers that reloadServers has not updated.
 func (r *reconciliation) withdrawClientCAs(ctx context.Context, end outcome.Outcome) {
-	r.caReload = certificates.WithdrawClientCAs(ctx, r.env, r.snap, r.certs, r.changes, r.isRolloutBlocked(end))
-	r.report.CAReload = r.caReload
+	pending, err := certificates.WithdrawClientCAs(ctx, r.env, r.snap, r.certs, r.changes, r.isRolloutBlocked(end))
+	r.caReload = pending
+	r.report.CAReload = pending
+	r.noteError(err)
 }
 
-// narrowNetwork stands in for syncWorkloads if that has not applied the NetworkPolicy and the Services.
-func (r *reconciliation) narrowNetwork(ctx context.Context) {
-	if r.syncedNetwork {
+// narrowNetwork limits the NetworkPolicy and the Services to what both the running and the new spec admit.
+func (r *reconciliation) narrowNetwork(ctx context.Context, end outcome.Outcome) {
+	if r.env.DryRun && !end.Stops() { // the whole edit would apply
 		return
 	}
 
-	narrowed, err := r.isolation.Narrow(ctx, r.env, r.snap, r.Namespace, r.Mesh)
-	r.report.Narrowed = narrowed
-	r.noteFailure(outcome.Continue().With(step.Fail(r.cluster, err).Waits...))
+	changes, err := r.isolation.Narrow(ctx, r.env, r.snap, r.Namespace, r.Mesh)
+	r.report.Network = changes
+	r.noteError(err)
 }
 
 // isRolloutBlocked reports whether the rollout or the steps are blocked. end is the outcome of the last step.
@@ -425,7 +419,7 @@ func (r *reconciliation) isRolloutBlocked(end outcome.Outcome) bool {
 	return areStepsBlocked || r.restarter.IsHeld(r.rollout)
 }
 
-// restartForCredentials stands in for a blocked rollout.
+// restartForCredentials restarts the servers that cannot reload a login or certificate while the rollout is blocked.
 func (r *reconciliation) restartForCredentials(ctx context.Context, end outcome.Outcome) {
 	if !r.isRolloutBlocked(end) {
 		return
@@ -435,5 +429,7 @@ func (r *reconciliation) restartForCredentials(ctx context.Context, end outcome.
 		AccountsRevision: r.accounts.Revision, Extended: r.accounts.Extended, Certificates: r.certs.Usable(),
 		UnwrittenCAs: slices.Sorted(maps.Keys(r.caReload.Restarts())),
 	}
-	r.report.Credentials = credentialrestart.Run(ctx, r.env, r.snap, wanted)
+	plan, err := credentialrestart.Run(ctx, r.env, r.snap, wanted)
+	r.report.Credentials = plan
+	r.noteError(err)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/netip"
 	"regexp"
 	"slices"
 
@@ -16,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 )
 
 const (
@@ -47,6 +47,7 @@ func check(cluster *v1beta1.NatsCluster) error {
 		checkMetadata("spec.podTemplate.metadata", spec.PodTemplate.Metadata),
 		checkResources("spec.exporter.resources", ptr.Deref(spec.Exporter.Resources, corev1.ResourceRequirements{})),
 		checkPeers(cluster),
+		checkServices(cluster),
 		checkPVCTemplate(spec.JetStream),
 		checkUnits(spec),
 		checkListeners(spec),
@@ -178,14 +179,36 @@ func checkPeer(path string, peer networkingv1.NetworkPolicyPeer) error {
 	switch {
 	case peer.IPBlock == nil && !selects:
 		return refuse(path, "is empty: set podSelector, namespaceSelector or ipBlock")
-	case peer.IPBlock == nil:
-		return nil
-	case selects:
+	case peer.IPBlock != nil && selects:
 		return refuse(path, "ipBlock cannot be combined with a selector")
+	case peer.IPBlock != nil && !reach.IsRange(peer.IPBlock.CIDR):
+		return refuse(path+".ipBlock.cidr", "%q is not a valid CIDR", peer.IPBlock.CIDR)
 	}
 
-	if _, err := netip.ParsePrefix(peer.IPBlock.CIDR); err != nil {
-		return refuse(path+".ipBlock.cidr", "%q is not a valid CIDR", peer.IPBlock.CIDR)
+	if err := reach.CheckPeer(peer); err != nil {
+		return refuse(path, "%v", err)
+	}
+	return nil
+}
+
+// checkServices rejects the values that the API server would refuse in a Service.
+func checkServices(cluster *v1beta1.NatsCluster) error {
+	templates := map[string]*v1beta1.ServiceTemplate{"spec.service": cluster.Spec.Service}
+	for _, l := range Listeners(cluster) {
+		templates["spec."+l.Name+".service"] = l.Service
+	}
+
+	for _, path := range slices.Sorted(maps.Keys(templates)) {
+		template := ptr.Deref(templates[path], v1beta1.ServiceTemplate{})
+		if err := checkMetadata(path, v1beta1.EmbeddedObjectMetadata{Annotations: template.Annotations}); err != nil {
+			return err
+		}
+		for i, text := range template.LoadBalancerSourceRanges {
+			if !reach.IsRange(text) {
+				return refuse(fmt.Sprintf("%s.loadBalancerSourceRanges[%d]", path, i),
+					"%q is not a CIDR range, such as 203.0.113.5/32", text)
+			}
+		}
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 )
 
 func clusterWithNetwork(t *testing.T, fields string) *v1beta1.NatsCluster {
@@ -65,17 +66,15 @@ func TestNarrowedPolicy(t *testing.T) {
 		"gateway removed":   {live: "gateway: {}", blocked: "", want: "gateway: {}"},
 	} {
 		blocked := clusterWithNetwork(t, c.blocked)
-		got := rulesOf(c.live)
+		wanted, own := WantedRules(blocked, "ops", "")
 
-		if policy := NarrowedPolicy(blocked, got, "ops", ""); policy != nil {
-			got = policy.Spec.Ingress
-		}
+		got, _ := reach.Rules(rulesOf(c.live), wanted, own, "apps")
 
 		if diff := cmp.Diff(peersByPort(rulesOf(c.want)), peersByPort(got), cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("%s: (-want +got)\n%s", name, diff)
 		}
-		if again := NarrowedPolicy(blocked, got, "ops", ""); again != nil {
-			t.Errorf("%s: the result is narrowed again: %v", name, again.Spec.Ingress)
+		if _, again := reach.Rules(got, wanted, own, "apps"); len(again.Removed) > 0 {
+			t.Errorf("%s: the result is narrowed again: %v", name, again)
 		}
 	}
 }
@@ -94,38 +93,20 @@ func TestNarrowedService(t *testing.T) {
 		"hidden":         {live: balancer("10.0.0.0/8"), blocked: "", want: ""},
 		"first range":    {live: balancer(""), blocked: balancer("10.0.0.0/8"), want: balancer("10.0.0.0/8")},
 		"ranges removed": {live: balancer("10.0.0.0/8"), blocked: balancer(""), want: balancer("10.0.0.0/8")},
-		"range replaced": {live: balancer("10.0.0.0/8"), blocked: balancer("192.0.2.0/24"), want: balancer(noSources)},
+		"range replaced": {live: balancer("10.0.0.0/8"), blocked: balancer("192.0.2.0/24"), want: balancer(reach.Nobody)},
+		"range mistyped": {live: balancer("10.0.0.1/32"), blocked: balancer("10.0.0.1"), want: balancer("10.0.0.1/32")},
 		"port replaced":  {live: "mqtt: {}, servicePorts: [mqtt]", blocked: "servicePorts: [monitor]", want: ""},
 	} {
 		blocked := clusterWithNetwork(t, c.blocked)
-		got := serviceOf(c.live)
 
-		if service := NarrowedService(blocked, got); service != nil {
-			got = service
-		}
+		got, loss := reach.Service(serviceOf(c.live).Spec, Exposures(blocked)["q"])
 
-		if diff := cmp.Diff(serviceOf(c.want).Spec, got.Spec, cmpopts.EquateEmpty()); diff != "" {
+		if diff := cmp.Diff(serviceOf(c.want).Spec, got, cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("%s: (-want +got)\n%s", name, diff)
 		}
-		if again := NarrowedService(blocked, got); again != nil {
-			t.Errorf("%s: the result is narrowed again: %v", name, again.Spec)
+		if got, want := len(loss.ShutOut) > 0, c.want == balancer(reach.Nobody); got != want {
+			t.Errorf("%s: shuts out every client = %t, want %t", name, got, want)
 		}
-	}
-}
-
-func TestNarrowedServiceKeepsItsAnnotations(t *testing.T) {
-	applied := clusterWithNetwork(t, `service: {type: LoadBalancer, annotations: {scheme: internal}}`)
-	live := clientService(plan{cluster: applied})
-	live.Annotations[v1beta1.AnnotationLoginsChecked] = "true"
-	live.Annotations[v1beta1.AnnotationSpecDigest] = "old"
-	blocked := clusterWithNetwork(t,
-		`service: {type: LoadBalancer, annotations: {scheme: public}, loadBalancerSourceRanges: [192.0.2.0/24]}`)
-
-	got := NarrowedService(blocked, live).Annotations
-
-	want := map[string]string{"scheme": "internal", v1beta1.AnnotationLoginsChecked: "true"}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("(-want +got)\n%s", diff)
 	}
 }
 
@@ -134,7 +115,7 @@ func TestForeignPortNarrowsNoService(t *testing.T) {
 	live := clientService(plan{cluster: cluster})
 	live.Spec.Ports = append(live.Spec.Ports, servicePort("sidecar", 9000))
 
-	if got := NarrowedService(cluster, live); got != nil {
-		t.Errorf("got %v, want no change", got.Spec)
+	if _, loss := reach.Service(live.Spec, Exposures(cluster)["q"]); len(loss.Removed) > 0 {
+		t.Errorf("removed = %v, want nothing", loss.Removed)
 	}
 }

@@ -59,6 +59,7 @@ func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 	}
 
 	allowAnyUser(&spec, base.Volumes)
+	podspec.SelectMembers(&spec, selectServers(p.cluster.Name))
 	labels := serverLabels(p.cluster.Name, server)
 	extra := p.cluster.Spec.PodTemplate.Metadata
 	set := &appsv1.StatefulSet{

@@ -75,7 +75,7 @@ func previewCredentials(r Report) (steps preview.Steps) {
 		"imports end, even so", r.Accounts.Pending...)
 	steps = append(steps, previewRetention(r.Accounts.Retention)...)
 	steps.Add(preview.Reload, refusesCertificates+", even so", r.CAReload.Pending()...)
-	steps.Add(preview.Update, "removed peers and ports are closed, even so", r.Narrowed...)
+	steps.Add(preview.Update, "removed peers and ports are closed, even so", r.Network.Objects...)
 	steps = append(steps, previewCredentialRestarts(r)...)
 	steps.Gates(lists.Filter(r.Credentials.Waits, preview.Refuses)...)
 	return steps

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -108,8 +109,8 @@ type Report struct {
 	// Links holds the gateway and leaf node connections, and Resolved the remotes that should be connected.
 	Links    links.Observation
 	Resolved links.Resolved
-	// Narrowed lists the objects that admit fewer peers although the spec is not applied, as Kind/name.
-	Narrowed []string
+	// Network describes the objects that admit fewer peers although the spec is not applied.
+	Network reach.Changes
 	// CAReload has the servers that reload only to apply a first or a removed client CA.
 	CAReload reload.Plan
 	// Withdrawal describes the leaf remotes that have no grant or were removed.
@@ -427,7 +428,8 @@ func (r Report) operationsPoll(resync time.Duration, now time.Time) time.Duratio
 
 // revokes reports whether a server may still grant access that was removed.
 func (r Report) revokes() bool {
-	return r.Withdrawal.Open.Blocks() || len(r.Accounts.Pending) > 0 || len(r.CAReload.Changes) > 0
+	return r.Withdrawal.Open.Blocks() || len(r.Accounts.Pending) > 0 || r.Accounts.Grace.Blocks() ||
+		len(r.CAReload.Changes) > 0
 }
 
 // busy reports whether an operation is expected to advance within seconds.

@@ -97,6 +97,7 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 		waits = append(waits, of(opHealth, storage.CheckRoom(r.snapshot().Known(), r.Settled))...)
 	}
 	waits = append(waits, of(opHealth, checkConsumersLoaded(r), checkElectable(r))...)
+	waits = append(waits, r.Accounts.Access.And(r.Network).Waits(r.Cluster, r.Cluster.Status.Waits)...)
 	waits = withCauses(waits, slices.Concat(r.DeadNodes, awaitedPVCs(r), refusals(r)))
 	waits = withRecovery(r, waits)
 	previous := shareClock(r.Cluster.Status.Waits, waits)

@@ -6,11 +6,11 @@
 // port and a hash would allow guessing the passwords.
 //
 // An account that has streams keeps JetStream, even if the spec no longer lists it. The rest of such an edit applies,
-// unless it only gives the account another name. A stream that is created between that check and the reload keeps its
+// unless a login moves out of that account. A stream that is created between that check and the reload keeps its
 // files, and is served again once the account is restored.
 //
-// While an edit is blocked, the file keeps its accounts, but follows the Secrets, and loses all access that the edit
-// removes. A server that awaits a restart gets a variant of the file that it can reload.
+// Review checks an edit, and Apply writes the file. While the edit is blocked, for whatever reason, the file follows
+// the Secrets and has the result of Intersect. A server that awaits a restart gets a variant that it can reload.
 //
 // # Safety
 //
@@ -26,6 +26,7 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -37,6 +38,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/systemuser"
@@ -63,8 +65,8 @@ const (
 )
 
 var (
-	// gateReloaded waits for every server to load spec.staticAuth. Until then, previous passwords stay valid.
-	gateReloaded = wait.Gate{Name: "StaticAuthReloaded", Patience: wait.Brief, Reason: v1beta1.ReasonReloadPending}
+	// GateReloaded waits for every server to load spec.staticAuth. Until then, previous passwords stay valid.
+	GateReloaded = wait.Gate{Name: "StaticAuthReloaded", Patience: wait.Brief, Reason: v1beta1.ReasonReloadPending}
 	// gateAccepted waits for a correction or a restart after a server has refused to reload spec.staticAuth.
 	gateAccepted = wait.Gate{Name: "StaticAuthAccepted", Reason: v1beta1.ReasonAccountsNotLoaded}
 )
@@ -81,48 +83,129 @@ type Result struct {
 	Pending []string
 	// Problem explains why a part of spec.staticAuth has no effect. It does not block other changes.
 	Problem wait.Wait
-	// Retained has the limits of the accounts that keep JetStream against the spec, and Retention the reason. That
-	// blocks no other change either.
-	Retained  map[string]v1beta1.AccountJetStream
+	// Retention explains why accounts keep JetStream against the spec. That blocks no other change either.
 	Retention wait.Wait
+	// Grace blocks while a restart for a missing Secret is postponed.
+	Grace wait.Wait
+	// Access names the logins that have ended before the rest of the edit, and those of the spec that are refused.
+	Access reach.Changes
 	// LockedOut names the logins that need a restart of the servers.
 	LockedOut wait.Wait
-	// Conflict is the error for Secrets that belong to something else. Nothing was written then.
-	Conflict error
 }
 
-// Run writes the file unless that is unsafe, and reloads the servers that do not have it.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
+// An Edit is a spec.staticAuth that has passed its checks. The zero value stands for one that is blocked or absent.
+type Edit struct {
+	// Retained has the limits of the accounts that keep JetStream against the spec.
+	Retained map[string]v1beta1.AccountJetStream
+	// Conflict is the error for Secrets that belong to something else. Nothing is written then.
+	Conflict error
+
+	retention wait.Wait
+	file      file
+	live      *corev1.Secret
+}
+
+// Review checks spec.staticAuth against the Secrets, the streams and the present users.
+func Review(ctx context.Context, env step.Env, snap observe.Snapshot) (Edit, outcome.Outcome) {
 	cluster := snap.Cluster
-	if blocker := checkSystemAccount(env.Applier, snap); blocker.Blocks() {
-		return Revoke(ctx, env, snap), step.Block(blocker)
-	}
-	if cluster.Spec.StaticAuth == nil {
-		result := Revoke(ctx, env, snap)
-		result.Callout = "" // the next Pods have none
-		return result, outcome.Continue()
+	if blocker := checkSystemAccount(env.Applier, snap); blocker.Blocks() || cluster.Spec.StaticAuth == nil {
+		return Edit{}, step.Block(blocker)
 	}
 	if _, known := snap.Servers.Get(); !known {
-		return Result{}, outcome.Retry(step.WhenBusy, snap.Servers.Why())
+		return Edit{}, outcome.Retry(step.WhenBusy, snap.Servers.Why())
 	}
 	if err := validate(cluster.Spec); err != nil {
-		return Revoke(ctx, env, snap), step.Block(step.Invalid("spec.staticAuth: " + err.Error()))
+		return Edit{}, step.Block(step.Invalid("spec.staticAuth: " + err.Error()))
 	}
-
 	if unfit := checkRunningCallouts(cluster.Spec, snap.Known()); unfit.Blocks() {
-		return Revoke(ctx, env, snap), step.Block(unfit)
+		return Edit{}, step.Block(unfit)
 	}
 
 	live, errLive := readSecret(ctx, env, cluster)
-	file, err := readFile(ctx, env, cluster)
+	applied := &v1beta1.StaticAuth{}
+	if isInUse(snap) {
+		_ = json.Unmarshal(live.Data[keyApplied], applied) // empty if the Secret is new
+	}
+	f, err := readFile(ctx, env, cluster, applied)
 	err = errors.Join(errLive, err)
 	if len(apply.Foreign(err)) > 0 && !env.DryRun {
-		return Result{Conflict: err}, outcome.Continue()
+		return Edit{Conflict: err}, outcome.Continue()
 	}
 	if err != nil {
-		return Result{}, step.Fail(cluster, err)
+		return Edit{}, step.Fail(cluster, err)
 	}
-	return update(ctx, env, snap, file, live)
+
+	edit := Edit{file: f, live: live}
+	blocker := edit.complete(snap, applied)
+	return edit, step.Block(blocker)
+}
+
+// complete adds the retained accounts and the limits to the file, or returns why it must not be written.
+func (e *Edit) complete(snap observe.Snapshot, applied *v1beta1.StaticAuth) wait.Wait {
+	f := &e.file
+	inUse := isInUse(snap)
+	previousLimits := e.live.Data[keyJetStream]
+
+	// Leaving a user out revokes it. That must not happen to the clients of a cluster that is being migrated. And no
+	// client could use a new server without the token.
+	if missing := f.logins.check(); missing.Blocks() && (!inUse || (f.hasToken() && f.logins.token == "")) {
+		return missing
+	}
+
+	if inUse {
+		e.Retained, e.retention = retain(snap, previousLimits)
+	}
+	if strandsLogins(applied, f.spec.StaticAuth, e.Retained) {
+		// Its clients would go on in an empty account, and create their streams a second time.
+		return step.First(CheckStranded(snap, render.JetStreamAccounts(f.spec)), e.retention).With(keepBothAccounts)
+	}
+	f.spec.StaticAuth = withRetained(f.spec.StaticAuth, e.Retained)
+
+	blocker := step.First(checkEdit(snap, f.spec, previousLimits, inUse),
+		checkAccess(snap, *f, e.live.Data[keyApplied], inUse))
+	f.variables = len(render.MappedTypes(f.spec)) > 0
+	f.spec.StaticAuth = deferLimits(snap, f.spec, previousLimits)
+	f.applied = f.spec.StaticAuth
+	return blocker
+}
+
+// Apply writes the file, and reloads the servers that do not have it. For the zero Edit, the file has what both the
+// last applied spec and the present one grant.
+func Apply(ctx context.Context, env step.Env, snap observe.Snapshot, edit Edit) (result Result, err error) {
+	isBlocked := edit.live == nil
+	if edit.Conflict != nil || (isBlocked && !isInUse(snap)) {
+		return result, nil
+	}
+	if isBlocked {
+		edit, result, err = restrict(ctx, env, snap)
+	}
+	if err != nil || edit.live == nil {
+		return result, err
+	}
+
+	f := edit.file
+	result.Revision = string(edit.live.Data[keyRevision])
+	result.Retention = edit.retention
+	if !isBlocked || len(f.logins.previous) > 0 {
+		result.Problem = step.First(result.Problem, f.logins.check(), f.checkCertificateUsers(snap.Known()))
+	}
+
+	err = result.write(ctx, env, snap, f, edit.live)
+	if !result.Grace.Blocks() {
+		result.Access.ShutOut = f.describeRefused(snap.Cluster.Spec.StaticAuth, snap.Known())
+	}
+	if err != nil {
+		result.Access = reach.Changes{}
+	}
+	if snap.Cluster.Spec.StaticAuth == nil {
+		result.Callout = "" // the next Pods have none
+	}
+	return result, err
+}
+
+// isInUse reports whether a server mounts the file.
+func isInUse(snap observe.Snapshot) bool {
+	return slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts)
 }
 
 // readSecret returns the present Secret, which has no name if it does not exist.
@@ -136,62 +219,17 @@ func readSecret(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster)
 	return live, client.IgnoreNotFound(err)
 }
 
-// readFile returns the content for the file.
-func readFile(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (file, error) {
+// readFile returns the content for the file. applied is the last applied spec.staticAuth.
+func readFile(
+	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, applied *v1beta1.StaticAuth,
+) (file, error) {
 	f := file{spec: cluster.Spec}
 	var errUsers, errLogins error
 	if render.HasSystemUser(cluster.Spec) {
 		f.system, errUsers = systemuser.Ensure(ctx, env, cluster)
 	}
-	f.logins, errLogins = readLogins(ctx, env.Live, cluster)
+	f.spec.StaticAuth, f.logins, errLogins = readLogins(ctx, env.Live, cluster, applied)
 	return f, errors.Join(errUsers, errLogins)
-}
-
-// update checks the edit against the Secrets, the streams and the present users, and writes the file if it is safe.
-func update(
-	ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret,
-) (Result, outcome.Outcome) {
-	inUse := isInUse(snap)
-	result := Result{Revision: string(live.Data[keyRevision]), Problem: f.checkCertificateUsers(snap.Known())}
-	if missing := msgfmt.Reasons(f.logins.problems); missing != "" {
-		result.Problem = step.GateSecrets.Closed(missing).With(wait.Do("Correct the Secret or spec.staticAuth"))
-		// Leaving a user out revokes it. That must not happen to the clients of a cluster that is being migrated. And no
-		// client could use a new server without the token.
-		if !inUse || f.hasToken() {
-			return Revoke(ctx, env, snap), step.Block(result.Problem)
-		}
-		result.Problem.Cause += ". The servers refuse such a user"
-	}
-
-	if inUse {
-		result.Retained, result.Retention = retain(snap, live.Data[keyJetStream])
-	}
-	var applied v1beta1.StaticAuth
-	_ = json.Unmarshal(live.Data[keyApplied], &applied) // empty if the Secret is new
-	if strandsLogins(&applied, f.spec.StaticAuth, result.Retained) {
-		// Its clients would go on in an empty account, and create their streams a second time.
-		stranded := CheckStranded(snap, render.JetStreamAccounts(f.spec))
-		return Revoke(ctx, env, snap), step.Block(step.First(stranded, result.Retention))
-	}
-	f.spec.StaticAuth = withRetained(f.spec.StaticAuth, result.Retained)
-
-	// Streams can violate the limits without any edit. That blocks the later steps, but must not delay a revocation.
-	blocker := checkEdit(snap, f.spec, live.Data[keyJetStream], inUse)
-	isEdit := !inUse || !bytes.Equal(live.Data[keyJetStream], f.jetStream())
-	if blocker.Blocks() && isEdit {
-		return Revoke(ctx, env, snap), step.Block(blocker)
-	}
-	if lockout := checkAccess(snap, f, live.Data[keyApplied], inUse); lockout.Blocks() {
-		return Revoke(ctx, env, snap), step.Block(lockout)
-	}
-
-	f.variables = len(render.MappedTypes(f.spec)) > 0
-	f.spec.StaticAuth = deferLimits(snap, f.spec, live.Data[keyJetStream])
-	f.applied = f.spec.StaticAuth
-	if err := result.write(ctx, env, snap, f, live); err != nil {
-		return result, step.Fail(snap.Cluster, err)
-	}
-	return result, step.Block(blocker)
 }
 
 // write updates the Secret if it differs, and brings the servers up to date with it.
@@ -213,6 +251,12 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 
 	changed := r.Revision == "" || needsReload(live.Data, f.variants(r.Revision, snap.Known()))
 	history := revisionsIn(live.Data)
+	if changed && history.awaitsSecret(r.Revision, f, env.Clock) {
+		r.Grace = f.logins.postponed()
+		r.Extended = history.extendedBy(f, r.Revision)
+		r.Callout = f.wantedCallout()
+		return recordGrace(ctx, env, live, history)
+	}
 	if changed {
 		history.prune(snap, r.Revision)
 		r.Revision = rand.Text()
@@ -325,13 +369,13 @@ func (r *Result) reload(ctx context.Context, env step.Env, snap observe.Snapshot
 
 // Waits returns why the servers do not run spec.staticAuth yet.
 func (r *Result) Waits(snap observe.Snapshot) []wait.Wait {
-	pending := gateReloaded.If(len(r.Pending) > 0, "Waiting for "+msgfmt.Names(r.Pending)+" to reload spec.staticAuth, "+
+	pending := GateReloaded.If(len(r.Pending) > 0, "Waiting for "+msgfmt.Names(r.Pending)+" to reload spec.staticAuth, "+
 		"which the kubelet can take two minutes to update").On(r.Pending...)
 	pending = pending.With(wait.Do("Let the controller reach the client port"), restartRemedy(snap))
 	if r.LockedOut.Blocks() {
 		pending = r.LockedOut
 	}
-	return wait.Closed(pending, r.Problem, r.Retention)
+	return wait.Closed(pending, r.Grace, r.Problem, r.Retention)
 }
 
 // restartRemedy returns the remedy that applies the file without a reload.

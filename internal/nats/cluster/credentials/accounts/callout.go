@@ -219,7 +219,7 @@ func (f file) checkCalloutLogins(servers observe.Servers) wait.Wait {
 			names.Insert("all clients of the callout service")
 		}
 		if len(names) > 0 {
-			return gateReloaded.Closedf("Until a server restarts with the new auth callout, it refuses %s",
+			return GateReloaded.Closedf("Until a server restarts with the new auth callout, it refuses %s",
 				msgfmt.Names(sets.List(names))).With(wait.EditSpec("Let the rollout proceed, or revert the change"))
 		}
 	}

@@ -9,6 +9,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
+// keepBothAccounts is the way to move users out of an account that has streams.
+var keepBothAccounts = wait.EditSpec(
+	"To give the users the new account, also list the old one with jetstream and without users")
+
 func systemOf(auth *v1beta1.StaticAuth) v1beta1.AccountName {
 	return v1beta1.AccountName(render.StaticSystemAccount(v1beta1.NatsClusterSpec{StaticAuth: auth}))
 }
@@ -101,5 +105,5 @@ func (f file) refuseNewLogins(wanted *v1beta1.StaticAuth, record revisions, amon
 	return gateUnused.If(len(refused) > 0, "The servers refuse user "+msgfmt.Names(refused)+", whose login has "+
 		"changed together with the name of its account").With(
 		wait.EditSpec("To keep the user with the old account's streams, restore that account's name"),
-		wait.EditSpec("To give the user the new account, also list the old one with jetstream and without users"))
+		keepBothAccounts)
 }

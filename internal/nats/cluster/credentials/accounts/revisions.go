@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
@@ -29,6 +30,8 @@ type grant struct {
 	Logins map[string]string `json:"logins,omitempty"`
 	// Auth is recorded only without a system user, where it decides how urgent a restart is.
 	Auth *v1beta1.StaticAuth `json:"auth,omitempty"`
+	// MissingSince is when the Secret of one of the logins was first found missing, while the revision stays for that.
+	MissingSince metav1.Time `json:"missingSince,omitzero"`
 }
 
 // revisionsIn returns the record in the data of the Secret. It is empty if the Secret has none.

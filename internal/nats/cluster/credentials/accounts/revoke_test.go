@@ -3,9 +3,11 @@ package accounts
 import (
 	"encoding/json"
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
+	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -33,7 +35,7 @@ func TestLoginsFollowTheirSecretsAfterStaticAuthIsRemoved(t *testing.T) {
 		snap.Cluster.Spec.StaticAuth = nil
 		snap.Cluster.Spec.ExtraConfig.SecretKeyRef.Name = "accounts"
 
-		result, _ := Run(t.Context(), env, snap)
+		result, _ := run(t, env, snap)
 
 		if got := len(result.Pending) > 0; got != wantsReload {
 			t.Errorf("password %q: reloads = %t, want %t", password, got, wantsReload)
@@ -67,7 +69,7 @@ func TestRenameAdmitsNoNewPasswordToTheOldAccount(t *testing.T) {
 			revisions{"earlier": grantOf(snap.Cluster.Spec, c.running), "r": grantOf(snap.Cluster.Spec, c.written)})
 		snap.Cluster.Spec = specOf(t, `accounts: [{name: B`+fields+`]`)
 
-		result, out := Run(t.Context(), env, snap)
+		result, out := run(t, env, snap)
 
 		expect(t, name, step.First(out.Waits...).Cause, "unreachable: A/S")
 		expect(t, name, result.Problem.Cause, c.want)
@@ -105,6 +107,36 @@ func TestOnlyAnEditThatEndsNoAccessExtendsARevision(t *testing.T) {
 
 		if got := len(record.extendedBy(f, "new")) > 0; got != c.want {
 			t.Errorf("%s: extended = %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+func TestRestartForAMissingSecretWaitsAMinute(t *testing.T) {
+	spec := specOf(t, `users: [`+byPassword+`]`)
+	missing := file{spec: spec, logins: loginsOf(spec.StaticAuth, nil)}
+	edited := missing
+	edited.spec = specOf(t, `users: [`+byPassword+`, `+byCertificate+`]`)
+	reloadable := missing
+	reloadable.system.Controller = "key"
+
+	for name, c := range map[string]struct {
+		next    file
+		elapsed time.Duration
+		want    bool
+	}{
+		"briefly missing":    {next: missing, elapsed: 58 * time.Second, want: true},
+		"still missing":      {next: missing, elapsed: time.Minute},
+		"with another edit":  {next: edited},
+		"with a system user": {next: reloadable},
+		"another password":   {next: file{spec: spec, logins: logins{byUser: map[string]string{"u": "new"}}}},
+	} {
+		clock := clocktesting.NewFakePassiveClock(time.Unix(1e9, 0))
+		record := revisions{"r": grantOf(spec, "old")}
+		record.awaitsSecret("r", c.next, clock)
+		clock.SetTime(clock.Now().Add(c.elapsed))
+
+		if got := record.awaitsSecret("r", c.next, clock); got != c.want {
+			t.Errorf("%s: waits = %t, want %t", name, got, c.want)
 		}
 	}
 }

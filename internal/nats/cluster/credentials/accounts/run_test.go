@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -94,6 +95,20 @@ func running(t *testing.T, accounts, password string) (step.Env, observe.Snapsho
 			AccountsRevision: "r", File: settled.Store{Limit: 1024}, Streams: []settled.StoredStream{{Account: "A", Name: "S"}},
 		}}},
 	}
+}
+
+// run reviews and applies the spec, as the controller does if nothing else blocks it.
+func run(t *testing.T, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
+	t.Helper()
+	edit, out := Review(t.Context(), env, snap)
+	if out.Stops() {
+		edit = Edit{}
+	}
+	result, err := Apply(t.Context(), env, snap, edit)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return result, out
 }
 
 func TestRun(t *testing.T) {
@@ -193,7 +208,7 @@ func TestRun(t *testing.T) {
 			c.change(&snap)
 		}
 
-		result, out := Run(t.Context(), env, snap)
+		result, out := run(t, env, snap)
 		w := step.First(append(out.Waits, result.Retention)...)
 		if w.Gate.Reason != c.reason || len(result.Pending) > 0 != c.reloads {
 			t.Errorf("%s: got %q (%s) and reloads %v, want %q and %t",
@@ -219,7 +234,7 @@ func TestRenamedAccountKeepsItsClientsWithItsStreams(t *testing.T) {
 		snap.Cluster.Spec = specOf(t, `accounts: [{name: typo`+fields+`]`)
 		c.change(&snap)
 
-		result, out := Run(t.Context(), env, snap)
+		result, out := run(t, env, snap)
 
 		expect(t, name, step.First(out.Waits...).Cause, c.want)
 		if got, want := result.Revision != "r", c.want == ""; got != want {
@@ -233,7 +248,7 @@ func TestReplacedAccountIsNoRename(t *testing.T) {
 	snap.Cluster.Spec = specOf(t,
 		`accounts: [{name: B, jetstream: {}, users: [{name: u, passwordSecretRef: {name: s, key: new}}]}]`)
 
-	result, out := Run(t.Context(), env, snap)
+	result, out := run(t, env, snap)
 
 	if out.Stops() {
 		t.Errorf("the edit is blocked: %s", step.First(out.Waits...).Cause)
@@ -281,6 +296,6 @@ func TestAccountsOnRetainedPVCs(t *testing.T) {
 func RunWithNewPassword(t *testing.T) (observe.Snapshot, Result) {
 	t.Helper()
 	env, snap := running(t, `{name: A, jetstream: {}, users: [{name: u, passwordSecretRef: {name: s, key: u}}]}`, "new")
-	result, _ := Run(t.Context(), env, snap)
+	result, _ := run(t, env, snap)
 	return snap, result
 }

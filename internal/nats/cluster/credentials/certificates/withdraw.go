@@ -3,11 +3,12 @@ package certificates
 import (
 	"context"
 	"crypto/x509"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -28,7 +29,7 @@ import (
 // A file keeps its name, which then differs from its content's. That shows after a crash that a reload may be pending.
 func WithdrawClientCAs(
 	ctx context.Context, env step.Env, snap observe.Snapshot, certs Result, changes reload.Plan, isRolloutBlocked bool,
-) (pending reload.Plan) {
+) (pending reload.Plan, failures error) {
 	reloader := env.NATS.Reloader(len(snap.Known()))
 	for _, server := range snap.Known().Existing() {
 		process, answers := snap.Settled.Servers[server.Name]
@@ -60,7 +61,7 @@ func WithdrawClientCAs(
 		case next != nil:
 			next = reload.ToReload(next, env.Clock.Now())
 			if err := env.Applier.ApplyAt(ctx, snap.Cluster, next, apply.At(server.ConfigMap)); err != nil {
-				log.FromContext(ctx).Error(err, "Cannot update the client CAs", "server", server.Name)
+				failures = errors.Join(failures, fmt.Errorf("updating the client CAs of %s: %w", server.Name, err))
 				continue
 			}
 			if canReload {
@@ -71,7 +72,7 @@ func WithdrawClientCAs(
 			_ = reloader(ctx, process.ID) // repeated until the server reports the revision
 		}
 	}
-	return pending
+	return pending, failures
 }
 
 // withStricterCAs returns the ConfigMap without the CAs that the spec has removed, or else with the first CAs of its

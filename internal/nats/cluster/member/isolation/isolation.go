@@ -19,7 +19,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
 // Flag is the controller's flag that makes it treat every cluster as isolated.
@@ -80,31 +79,6 @@ func isolates(policy networkingv1.NetworkPolicySpec, pods []labels.Set) bool {
 		return true // the network plugin may understand it
 	}
 	return slices.ContainsFunc(pods, func(pod labels.Set) bool { return selector.Matches(pod) })
-}
-
-// Follow removes the rules that admit every peer from the cluster's existing NetworkPolicy, or adds them again when the
-// isolation has ended. It changes nothing else, so it also works while the spec is blocked or the cluster is suspended.
-func (r Result) Follow(
-	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, controllerNamespace string, mesh render.Mesh,
-) error {
-	live := &networkingv1.NetworkPolicy{}
-	if err := env.Client.Get(ctx, client.ObjectKeyFromObject(cluster), live); err != nil {
-		return client.IgnoreNotFound(fmt.Errorf("reading NetworkPolicy %s: %w", cluster.Name, err))
-	}
-
-	admitsAll := func(rule networkingv1.NetworkPolicyIngressRule) bool { return len(rule.From) == 0 }
-	isOpen := slices.ContainsFunc(live.Spec.Ingress, admitsAll)
-	switch {
-	case env.DryRun || !metav1.IsControlledBy(live, cluster):
-		return nil
-	case r.IsIsolated() && isOpen:
-		return env.Apply(ctx, cluster, render.IsolatedPolicy(cluster, live.Spec.Ingress, controllerNamespace, mesh))
-	case !r.IsIsolated() && !isOpen:
-		if reopened := render.ReopenedPolicy(cluster, live.Spec.Ingress, controllerNamespace, mesh); reopened != nil {
-			return env.Apply(ctx, cluster, reopened)
-		}
-	}
-	return nil
 }
 
 // DescribeClosed names each listener that is not opened, with the field that opens it. It returns "" if there is none.

@@ -3,8 +3,7 @@ package credentialrestart
 import (
 	"context"
 	"errors"
-
-	"sigs.k8s.io/controller-runtime/pkg/log"
+	"fmt"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
@@ -16,11 +15,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
-// Run restarts the next server, if one is due. It logs an error, because the plan reports the pending restart.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot, wanted Credentials) Plan {
+// Run restarts the next server, if one is due.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot, wanted Credentials) (Plan, error) {
 	plan := decide(snap, wanted, findUnschedulable(ctx, env, snap, wanted), env.Clock.Now())
 	if plan.next == "" || env.DryRun {
-		return plan
+		return plan, nil
 	}
 
 	// It needs no journal, because the start time of a server shows whether it has restarted.
@@ -37,9 +36,9 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, wanted Creden
 	if stopped := recreate.WaitOf(err); stopped.Blocks() {
 		plan.Waits = append(plan.Waits, stopped)
 	} else if err != nil && !errors.Is(err, transaction.ErrStale) {
-		log.FromContext(ctx).Error(err, "Cannot restart a server to apply its credentials", "server", plan.next)
+		return plan, fmt.Errorf("restarting %s to apply its credentials: %w", plan.next, err)
 	}
-	return plan
+	return plan, nil
 }
 
 // observed has the inputs of decide that are read from the cluster.

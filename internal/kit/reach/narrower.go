@@ -1,0 +1,162 @@
+package reach
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+)
+
+// A Narrower applies to the objects of one cluster what both the running and the new spec admit. It changes nothing
+// in an object that already follows the new spec, and continues after an error.
+//
+// A narrowed object records its running form in podspec.AnnotationRunning. Each later edit is compared with that
+// record, so a revert restores the access even if the cluster stays blocked or suspended. Applying the spec removes
+// the record.
+type Narrower struct {
+	Applier *apply.Applier
+	Events  events.Recorder
+	Owner   client.Object
+	DryRun  bool
+
+	// Changes and Err are the results.
+	Changes Changes
+	Err     error
+}
+
+// Service narrows a Service, which may come from the cache.
+func (n *Narrower) Service(ctx context.Context, cached *corev1.Service, wanted Exposure) {
+	narrow(ctx, n, "Service", cached, func(live *corev1.Service) (*corev1.Service, Loss) {
+		present := live.Spec
+		present.Ports = lists.Filter(present.Ports, func(port corev1.ServicePort) bool { return n.hasSet(live, port) })
+		running := recorded(live, present)
+		running, _ = Service(running, Exposure{Type: running.Type})
+		both, loss := Service(running, wanted)
+		if len(loss.Removed) == 0 && live.Annotations[podspec.AnnotationRunning] == "" {
+			return nil, loss
+		}
+		return &corev1.Service{ObjectMeta: n.metadata(live, running, loss), Spec: both}, loss
+	})
+}
+
+// hasSet reports whether the operator has set the port. Applying a Service removes no port that someone else has added.
+func (n *Narrower) hasSet(live *corev1.Service, port corev1.ServicePort) bool {
+	key := fmt.Sprintf(`k:{\"port\":%d,`, port.Port)
+	return slices.ContainsFunc(live.ManagedFields, func(entry metav1.ManagedFieldsEntry) bool {
+		return entry.Manager == n.Applier.Owner && entry.FieldsV1 != nil && strings.Contains(entry.FieldsV1.String(), key)
+	})
+}
+
+// Policy narrows a NetworkPolicy, which may come from the cache. If it does not exist, the argument has its name and
+// the rules that are in effect without it. adapt returns the running rules with the changes that no edit causes, and
+// own is the argument of Rules.
+func (n *Narrower) Policy(
+	ctx context.Context, cached *networkingv1.NetworkPolicy, adapt func([]Rule) []Rule, wanted []Rule, own []Peer,
+) {
+	narrow(ctx, n, "NetworkPolicy", cached, func(live *networkingv1.NetworkPolicy) (*networkingv1.NetworkPolicy, Loss) {
+		running := adapt(recorded(live, live.Spec.Ingress))
+		both, loss := Rules(running, wanted, own, live.Namespace)
+		if live.Annotations[podspec.AnnotationRunning] == "" && len(loss.Removed) == 0 &&
+			equality.Semantic.DeepEqual(running, live.Spec.Ingress) {
+			return nil, loss
+		}
+
+		next := &networkingv1.NetworkPolicy{ObjectMeta: n.metadata(live, running, loss), Spec: live.Spec}
+		next.Spec.Ingress = both
+		return next, loss
+	})
+}
+
+// narrow applies the result of decide unless that is nil. It first confirms the result with the API server, because
+// the cache may lack the write of this reconcile that has applied the spec.
+func narrow[T any, P interface {
+	*T
+	client.Object
+}](ctx context.Context, n *Narrower, kind string, cached P, decide func(live P) (P, Loss)) {
+	live := cached
+	next, loss := decide(live)
+	if next != nil && !n.DryRun {
+		fresh := P(new(T))
+		err := n.Applier.Reader.Get(ctx, client.ObjectKeyFromObject(cached), fresh)
+		if err == nil {
+			live = fresh
+			next, loss = decide(live)
+		} else if !apierrors.IsNotFound(err) || cached.GetUID() != "" {
+			n.fail(kind, cached, client.IgnoreNotFound(err))
+			return
+		}
+	}
+	isOwn := live.GetUID() == "" || metav1.IsControlledBy(live, n.Owner)
+	if next == nil || !isOwn || live.GetDeletionTimestamp() != nil {
+		return
+	}
+
+	name := kind + " " + live.GetName()
+	if !n.DryRun {
+		changed, err := n.Applier.Apply(ctx, n.Owner, next)
+		if err != nil {
+			n.fail(kind, live, err)
+			return
+		}
+		if changed {
+			n.Events.Action(n.Owner, next, kind+"Narrowed", "Apply",
+				name+" now admits the clients that both the running and the new spec admit")
+		}
+	}
+
+	if len(loss.Removed) > 0 {
+		n.Changes.Objects = append(n.Changes.Objects, kind+"/"+live.GetName())
+		n.Changes.Removed = append(n.Changes.Removed, msgfmt.Names(withoutRepeats(loss.Removed))+" from "+name)
+	}
+	for _, predicate := range withoutRepeats(loss.ShutOut) {
+		n.Changes.ShutOut = append(n.Changes.ShutOut, name+" "+predicate)
+	}
+}
+
+func (n *Narrower) fail(kind string, object client.Object, err error) {
+	if err != nil {
+		n.Err = errors.Join(n.Err, fmt.Errorf("ending the access that the spec removes from %s %s: %w",
+			kind, object.GetName(), err))
+	}
+}
+
+// recorded returns the record of a narrowed object, or else its present form.
+func recorded[T any](live client.Object, present T) T {
+	var record T
+	if json.Unmarshal([]byte(live.GetAnnotations()[podspec.AnnotationRunning]), &record) != nil {
+		return present
+	}
+	return record
+}
+
+// metadata returns the live labels and annotations, with the record if there is a loss. Those of the new spec could
+// make a load balancer public, or replace it.
+func (n *Narrower) metadata(live client.Object, running any, loss Loss) metav1.ObjectMeta {
+	meta := metav1.ObjectMeta{
+		Namespace: live.GetNamespace(), Name: live.GetName(),
+		Labels: maps.Clone(live.GetLabels()), Annotations: maps.Clone(live.GetAnnotations()),
+	}
+	delete(meta.Annotations, n.Applier.DigestAnnotation)
+	delete(meta.Annotations, podspec.AnnotationRunning)
+	if len(loss.Removed) > 0 {
+		record, _ := json.Marshal(running) // an API type always encodes
+		metav1.SetMetaDataAnnotation(&meta, podspec.AnnotationRunning, string(record))
+	}
+	return meta
+}
