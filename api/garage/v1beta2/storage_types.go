@@ -12,6 +12,7 @@ import (
 const SnapshotsNever = "never"
 
 // StorageSpec configures the storage nodes.
+// +kubebuilder:validation:XValidation:rule="!has(self.layoutPolicy) || !has(self.defaultGroupLayoutPolicy) || self.layoutPolicy == self.defaultGroupLayoutPolicy",message="layoutPolicy and defaultGroupLayoutPolicy are the same setting, and must agree; remove one of them"
 type StorageSpec struct {
 	// replicas is the number of nodes that the operator creates, from 0 to 50. Defaults to 3. Scaling up waits for the
 	// previous layout change to settle. Scaling down drains and removes the highest ordinal first, and can reach 0
@@ -26,6 +27,9 @@ type StorageSpec struct {
 	// spec.layoutPolicy. It cannot change from Manual to Auto.
 	// +optional
 	LayoutPolicy LayoutPolicy `json:"layoutPolicy,omitempty"`
+	// defaultGroupLayoutPolicy is another name for layoutPolicy. If both are set, they must agree.
+	// +optional
+	DefaultGroupLayoutPolicy LayoutPolicy `json:"defaultGroupLayoutPolicy,omitempty"`
 
 	// metadata is the volume for each node's key and metadata database. It is required if the operator creates nodes.
 	// Its type is immutable once nodes have started.

@@ -564,6 +564,11 @@ func (in *GarageClusterSpec) DeepCopyInto(out *GarageClusterSpec) {
 		*out = make([]corev1.LocalObjectReference, len(*in))
 		copy(*out, *in)
 	}
+	if in.HostUsers != nil {
+		in, out := &in.HostUsers, &out.HostUsers
+		*out = new(bool)
+		**out = **in
+	}
 	out.Replication = in.Replication
 	if in.Database != nil {
 		in, out := &in.Database, &out.Database

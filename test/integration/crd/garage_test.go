@@ -59,10 +59,20 @@ func TestGarageCreate(t *testing.T) {
 			changes: fields{"storage": nil},
 			wantErr: "exactly one of storage and connectTo must be set",
 		},
-		"no volumes":                     {changes: fields{"storage": map[string]any{}}, wantErr: volumesNeeded},
-		"no data":                        {changes: fields{"storage.data": nil}, wantErr: volumesNeeded},
-		"no metadata":                    {changes: fields{"storage.metadata": nil}, wantErr: volumesNeeded},
-		"no volumes and no nodes":        {changes: fields{"storage": map[string]any{"replicas": int64(0)}}},
+		"no volumes":              {changes: fields{"storage": map[string]any{}}, wantErr: volumesNeeded},
+		"no data":                 {changes: fields{"storage.data": nil}, wantErr: volumesNeeded},
+		"no metadata":             {changes: fields{"storage.metadata": nil}, wantErr: volumesNeeded},
+		"no volumes and no nodes": {changes: fields{"storage": map[string]any{"replicas": int64(0)}}},
+		"no volumes with the default group Manual": {
+			changes: fields{"storage": map[string]any{"defaultGroupLayoutPolicy": "Manual"}},
+		},
+		"both names of the storage policy disagree": {
+			changes: fields{"storage.layoutPolicy": "Auto", "storage.defaultGroupLayoutPolicy": "Manual"},
+			wantErr: "must agree",
+		},
+		"a role and user namespaces": {changes: fields{"role": "Storage", "hostUsers": false}},
+		"a role that the spec lacks": {changes: fields{"role": "Unified"}, wantErr: "role must be Storage for storage"},
+
 		"no volumes with Manual":         {changes: fields{"storage": map[string]any{}, "layoutPolicy": "Manual"}},
 		"no volumes with storage Manual": {changes: fields{"storage": map[string]any{"layoutPolicy": "Manual"}}},
 		"no volumes with storage Auto": {
@@ -713,6 +723,15 @@ func TestGarageEdit(t *testing.T) {
 			to:      and(two, fields{"storage.replicas": int64(0)}),
 			wantErr: "",
 		},
+		"default group Manual to Auto": {
+			from:    fields{"storage.defaultGroupLayoutPolicy": "Manual"},
+			wantErr: manualIrreversible,
+		},
+		"storage Manual under its other name": {
+			from: fields{"storage.layoutPolicy": "Manual"},
+			to:   fields{"storage.defaultGroupLayoutPolicy": "Manual"},
+		},
+
 		"Auto to Manual":         {from: nil, to: fields{"layoutPolicy": "Manual"}, wantErr: ""},
 		"Manual to Auto":         {from: fields{"layoutPolicy": "Manual"}, wantErr: manualIrreversible},
 		"storage Auto to Manual": {from: nil, to: fields{"storage.layoutPolicy": "Manual"}, wantErr: ""},

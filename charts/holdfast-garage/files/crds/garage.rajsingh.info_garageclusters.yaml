@@ -1751,6 +1751,11 @@ spec:
                   rule: '!has(self.initContainers) || !has(self.extraContainers) ||
                     self.initContainers.all(i, self.extraContainers.all(e, e.name
                     != i.name))'
+              hostUsers:
+                description: |-
+                  hostUsers set to false runs the Pods in their own user namespaces. The Nodes and the volumes must support that.
+                  Defaults to true. Changing it restarts the nodes one at a time.
+                type: boolean
               image:
                 description: |-
                   image is the Garage image, with a tag or digest. It overrides imageRepository. Defaults to status.defaultImage.
@@ -2524,6 +2529,17 @@ spec:
                     factor
                   rule: '!has(self.zoneRedundancyMinZones) || self.zoneRedundancyMinZones
                     <= self.factor'
+              role:
+                description: |-
+                  role states which of storage, gateway and connectTo the spec has: Storage (storage), Unified (storage and
+                  gateway), EdgeGateway (connectTo and gateway) or ManagementHandle (connectTo). The API server rejects a spec that
+                  contradicts it. Unset by default.
+                enum:
+                - Storage
+                - Unified
+                - EdgeGateway
+                - ManagementHandle
+                type: string
               s3Api:
                 description: s3Api configures the S3 API, which is always enabled.
                   Changing it restarts the nodes one at a time.
@@ -3631,6 +3647,13 @@ spec:
                       dataFsync flushes data blocks to disk before a write is acknowledged. Without it, a power cut can lose the
                       contents of objects. Defaults to true. Changing it restarts the nodes one at a time.
                     type: boolean
+                  defaultGroupLayoutPolicy:
+                    description: defaultGroupLayoutPolicy is another name for layoutPolicy.
+                      If both are set, they must agree.
+                    enum:
+                    - Auto
+                    - Manual
+                    type: string
                   diskScan:
                     description: |-
                       diskScan selects where block files are listed for a drain or after a restart. By default a second Pod does that,
@@ -5626,6 +5649,10 @@ spec:
                     x-kubernetes-list-type: atomic
                 type: object
                 x-kubernetes-validations:
+                - message: layoutPolicy and defaultGroupLayoutPolicy are the same
+                    setting, and must agree; remove one of them
+                  rule: '!has(self.layoutPolicy) || !has(self.defaultGroupLayoutPolicy)
+                    || self.layoutPolicy == self.defaultGroupLayoutPolicy'
                 - message: a container name cannot be in both initContainers and extraContainers
                   rule: '!has(self.initContainers) || !has(self.extraContainers) ||
                     self.initContainers.all(i, self.extraContainers.all(e, e.name
@@ -5753,14 +5780,16 @@ spec:
             x-kubernetes-validations:
             - message: storage.metadata and storage.data are required when storage.replicas
                 is above 0 and the layout policy is Auto
-              rule: '!has(self.storage) || (has(self.storage.layoutPolicy) ? self.storage.layoutPolicy
-                : self.layoutPolicy) == ''Manual'' || self.storage.replicas == 0 ||
-                (has(self.storage.metadata) && has(self.storage.data))'
+              rule: '!has(self.storage) || (has(self.storage.defaultGroupLayoutPolicy)
+                ? self.storage.defaultGroupLayoutPolicy : has(self.storage.layoutPolicy)
+                ? self.storage.layoutPolicy : self.layoutPolicy) == ''Manual'' ||
+                self.storage.replicas == 0 || (has(self.storage.metadata) && has(self.storage.data))'
             - message: storage.replicas cannot decrease to 0, because the last node
                 cannot be drained; keep at least replication.factor nodes or delete
                 the GarageCluster
               rule: '!has(self.storage) || self.storage.replicas > 0 || oldSelf.storage.replicas
-                == 0 || has(self.storage.nodeLocalPools) || (has(self.storage.layoutPolicy)
+                == 0 || has(self.storage.nodeLocalPools) || (has(self.storage.defaultGroupLayoutPolicy)
+                ? self.storage.defaultGroupLayoutPolicy : has(self.storage.layoutPolicy)
                 ? self.storage.layoutPolicy : self.layoutPolicy) == ''Manual'''
             - message: listener ports must be distinct; change network.rpcBindPort
                 (3901), s3Api.bindPort (3900), webApi.bindPort (3902), admin.bindPort
@@ -5808,6 +5837,12 @@ spec:
                 || has(self.remoteClusters) && size(self.remoteClusters) > 0 && self.replication.consistencyMode
                 == ''consistent'' && has(self.layoutManagement) && has(self.layoutManagement.drain)
                 && self.layoutManagement.drain.unverifiedPeersPolicy == ''AssumeConsistent'''
+            - message: role must be Storage for storage, Unified for storage and gateway,
+                EdgeGateway for connectTo and gateway, or ManagementHandle for connectTo;
+                correct or remove it
+              rule: '!has(self.role) || self.role == (has(self.storage) ? (has(self.gateway)
+                ? ''Unified'' : ''Storage'') : (has(self.gateway) ? ''EdgeGateway''
+                : ''ManagementHandle''))'
           status:
             default:
               observedGeneration: 0
@@ -7866,9 +7901,11 @@ spec:
         - message: layoutPolicy cannot change from Manual to Auto, because the GarageNodes
             are now user-managed
           rule: '!(has(oldSelf.status) && (has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange)))
-            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || (has(oldSelf.spec.storage.layoutPolicy)
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || (has(oldSelf.spec.storage.defaultGroupLayoutPolicy)
+            ? oldSelf.spec.storage.defaultGroupLayoutPolicy : has(oldSelf.spec.storage.layoutPolicy)
             ? oldSelf.spec.storage.layoutPolicy : oldSelf.spec.layoutPolicy) != ''Manual''
-            || (has(self.spec.storage.layoutPolicy) ? self.spec.storage.layoutPolicy
+            || (has(self.spec.storage.defaultGroupLayoutPolicy) ? self.spec.storage.defaultGroupLayoutPolicy
+            : has(self.spec.storage.layoutPolicy) ? self.spec.storage.layoutPolicy
             : self.spec.layoutPolicy) == ''Manual'''
         - message: storage.metadata cannot be removed or change type once nodes have
             started, because they would lose their node IDs
@@ -7956,13 +7993,15 @@ spec:
             && has(self.spec.network.rpcTimeout) ? self.spec.network.rpcTimeout :
             ''5m'') == (has(oldSelf.spec.network) && has(oldSelf.spec.network.rpcTimeout)
             ? oldSelf.spec.network.rpcTimeout : ''5m'') && (has(self.spec.storage)
-            && has(self.spec.storage.layoutPolicy) ? self.spec.storage.layoutPolicy
-            : self.spec.layoutPolicy) == (has(oldSelf.spec.storage) && has(oldSelf.spec.storage.layoutPolicy)
-            ? oldSelf.spec.storage.layoutPolicy : oldSelf.spec.layoutPolicy) && (has(self.spec.remoteClusters)
-            && has(self.spec.zone) && self.spec.remoteClusters.exists(r, r.zone !=
-            self.spec.zone)) == (has(oldSelf.spec.remoteClusters) && has(oldSelf.spec.zone)
-            && oldSelf.spec.remoteClusters.exists(r, r.zone != oldSelf.spec.zone))
-            && (!(has(self.spec.maintenance) && has(self.spec.maintenance.suspended)
+            && has(self.spec.storage.defaultGroupLayoutPolicy) ? self.spec.storage.defaultGroupLayoutPolicy
+            : has(self.spec.storage) && has(self.spec.storage.layoutPolicy) ? self.spec.storage.layoutPolicy
+            : self.spec.layoutPolicy) == (has(oldSelf.spec.storage) && has(oldSelf.spec.storage.defaultGroupLayoutPolicy)
+            ? oldSelf.spec.storage.defaultGroupLayoutPolicy : has(oldSelf.spec.storage)
+            && has(oldSelf.spec.storage.layoutPolicy) ? oldSelf.spec.storage.layoutPolicy
+            : oldSelf.spec.layoutPolicy) && (has(self.spec.remoteClusters) && has(self.spec.zone)
+            && self.spec.remoteClusters.exists(r, r.zone != self.spec.zone)) == (has(oldSelf.spec.remoteClusters)
+            && has(oldSelf.spec.zone) && oldSelf.spec.remoteClusters.exists(r, r.zone
+            != oldSelf.spec.zone)) && (!(has(self.spec.maintenance) && has(self.spec.maintenance.suspended)
             && self.spec.maintenance.suspended) || (has(oldSelf.spec.maintenance)
             && has(oldSelf.spec.maintenance.suspended) && oldSelf.spec.maintenance.suspended))'
         - message: storage.replicas can decrease only when StorageRolloutReady is

@@ -92,6 +92,7 @@ func withoutEffect(resource *object) []string {
 	}
 
 	paths := []string{
+		"spec.role", // garage-operator's webhook adds it, and it would make a manifest without it unable to add gateways
 		"spec.admin.adminTokenSecretRef.optional", "spec.admin.metricsTokenSecretRef.optional",
 		"spec.network.rpcSecretRef.optional", "spec.connectTo.adminTokenSecretRef.optional",
 		"spec.connectTo.rpcSecretRef.optional",

@@ -30,7 +30,7 @@ import (
 // The supported releases are 0.oldestMinor to 0.newestMinor.
 const (
 	oldestMinor = 7
-	newestMinor = 9
+	newestMinor = 10
 )
 
 const helmPolicy = "helm.sh/resource-policy"

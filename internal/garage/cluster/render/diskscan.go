@@ -137,6 +137,7 @@ func helperPod(cluster string, pod *corev1.Pod, user podspec.Metadata, image str
 			AutomountServiceAccountToken:  new(false),
 			EnableServiceLinks:            new(false),
 			ImagePullSecrets:              pod.Spec.ImagePullSecrets,
+			HostUsers:                     pod.Spec.HostUsers,
 			SecurityContext:               pod.Spec.SecurityContext,
 			Containers: []corev1.Container{{
 				Name:                     containerDiskScan,

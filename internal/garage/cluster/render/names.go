@@ -122,7 +122,9 @@ func Policy(cluster *v1beta2.GarageCluster) v1beta2.LayoutPolicy {
 	if cluster.Spec.ConnectTo != nil {
 		return v1beta2.LayoutPolicyManual
 	}
-	return cmp.Or(cluster.Spec.Storage.LayoutPolicy, cluster.Spec.LayoutPolicy, v1beta2.LayoutPolicyAuto)
+	storage := cluster.Spec.Storage
+	return cmp.Or(storage.DefaultGroupLayoutPolicy, storage.LayoutPolicy, cluster.Spec.LayoutPolicy,
+		v1beta2.LayoutPolicyAuto)
 }
 
 // Replicas returns how many GarageNodes the operator creates: 3 by default, and 0 with the Manual policy.

@@ -34,6 +34,7 @@ func (p *Plan) podSpec(t template, configMap string, disks volumes) corev1.PodSp
 		EnableServiceLinks:            new(false),
 		TerminationGracePeriodSeconds: new(GracePeriodSeconds),
 		ServiceAccountName:            t.serviceAccountName,
+		HostUsers:                     p.cluster.Spec.HostUsers,
 		ImagePullSecrets:              t.pullSecrets,
 		NodeSelector:                  t.NodeSelector,
 		Tolerations:                   t.Tolerations,
