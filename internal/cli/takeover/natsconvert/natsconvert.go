@@ -143,6 +143,7 @@ func Convert(release Release, plan *takeover.Plan) Result {
 	}
 
 	c.convertServices()
+	c.convertExtraConfig()
 	c.convertOthers()
 	c.storeLiterals()
 	c.checkCluster()

@@ -1,7 +1,6 @@
 package natsconvert
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
 	"net/url"
@@ -11,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/common"
@@ -76,10 +74,6 @@ func (c *conversion) convertConfig(config *section) {
 	}
 
 	config.copyTo(c.extra, unchanged[""])
-	if len(c.extra) > 0 {
-		raw, _ := json.Marshal(c.extra) // copyTo has encoded every value
-		c.spec.ExtraConfig.Inline = &runtime.RawExtension{Raw: raw}
-	}
 	c.rejectOtherSettings()
 }
 

@@ -52,7 +52,12 @@ func TestPodIPsAreHiddenFromOutsideClients(t *testing.T) {
 			want: hiddenFrom{},
 		},
 	} {
-		out := mustRender(t, quickstartWith(func(_ *render.Input, s *spec) { tc.edit(s) }))
+		in := quickstartWith(func(_ *render.Input, s *spec) { tc.edit(s) })
+		if got := render.AnnouncesPodIPs(in.Cluster.Spec); got == tc.want.clients && in.Cluster.Spec.Replicas > 1 {
+			t.Errorf("%s: AnnouncesPodIPs = %t, want %t", name, got, !got)
+		}
+
+		out := mustRender(t, in)
 		var config struct {
 			Cluster, Leafnodes struct {
 				Hidden bool `json:"no_advertise"`
