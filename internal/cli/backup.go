@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/cli/backups"
+	"github.com/holdfast-dev/holdfast/internal/cli/input"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/operate"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
@@ -317,17 +317,11 @@ func (r *restoreSource) fromSchedule(
 }
 
 func (r *restoreSource) fromFile(in io.Reader, namespace string) (*v1alpha1.HoldfastRestore, error) {
-	var manifest []byte
-	var err error
-	if r.file == "-" {
-		manifest, err = io.ReadAll(in)
-	} else {
-		manifest, err = os.ReadFile(r.file)
-	}
+	manifest, err := input.ReadText(r.file, in)
 	if err != nil {
 		return nil, err
 	}
-	return backups.ParseRestore(manifest, namespace)
+	return backups.ParseRestore([]byte(manifest), namespace)
 }
 
 // acknowledge obtains consent to overwrite the restore's conflicts, or deletes the restore. It returns false if the

@@ -12,10 +12,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/cli-runtime/pkg/resource"
+	"sigs.k8s.io/kustomize/api/krusty"
+	"sigs.k8s.io/kustomize/kyaml/filesys"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 )
@@ -65,9 +65,10 @@ func Objects(documents []Document) ([]*unstructured.Unstructured, error) {
 }
 
 // Read returns the documents in kubectl's order, with Lists flattened. If namespace is not empty, a document in another
-// one is bad. Read fails only if a file cannot be read, or if there is no document.
+// one is bad. Read fails only if a file cannot be read, if the input exceeds 32 MiB, or if there is no
+// document.
 func Read(ctx context.Context, files resource.FilenameOptions, stdin io.Reader, namespace string) ([]Document, error) {
-	documents, err := readAll(ctx, files, stdin)
+	documents, err := new(budget).readAll(ctx, files, stdin)
 	if err != nil {
 		return nil, err
 	}
@@ -84,25 +85,25 @@ func Read(ctx context.Context, files resource.FilenameOptions, stdin io.Reader, 
 	return documents, nil
 }
 
-func readAll(ctx context.Context, files resource.FilenameOptions, stdin io.Reader) (documents []Document, err error) {
+func (b *budget) readAll(
+	ctx context.Context, files resource.FilenameOptions, stdin io.Reader,
+) (documents []Document, err error) {
+	if files.Kustomize != "" && (len(files.Filenames) > 0 || files.Recursive) {
+		return nil, errors.New("-k cannot be used with -f or -R")
+	}
 	if files.Kustomize != "" {
-		infos, err := resource.NewLocalBuilder().Unstructured().FilenameParam(false, &files).Flatten().Do().Infos()
-		for _, info := range infos {
-			object := info.Object.(*unstructured.Unstructured).Object
-			documents = append(documents, documentsOf(Document{File: files.Kustomize}, object)...)
-		}
-		return documents, err
+		return b.readKustomization(files.Kustomize)
 	}
 
 	for _, name := range files.Filenames {
 		var found []Document
 		switch {
 		case name == "-":
-			found, err = readStream("STDIN", stdin)
+			found, err = b.readStream("STDIN", stdin)
 		case strings.HasPrefix(name, "http://") || strings.HasPrefix(name, "https://"):
-			found, err = readURL(ctx, name)
+			found, err = b.readURL(ctx, name)
 		default:
-			found, err = readPaths(name, files.Recursive)
+			found, err = b.readPaths(name, files.Recursive)
 		}
 		if err != nil {
 			return nil, err
@@ -112,7 +113,29 @@ func readAll(ctx context.Context, files resource.FilenameOptions, stdin io.Reade
 	return documents, nil
 }
 
-func readURL(ctx context.Context, url string) ([]Document, error) {
+// readKustomization builds a directory with the options of kubectl apply -k.
+func (b *budget) readKustomization(directory string) (documents []Document, err error) {
+	options := krusty.MakeDefaultOptions()
+	options.Reorder = krusty.ReorderOptionLegacy
+	built, err := krusty.MakeKustomizer(options).Run(limitedFiles{FileSystem: filesys.MakeFsOnDisk(), budget: b}, directory)
+	if b.used > maxBytes { // kustomize tries other ways to read the file, and reports those
+		return nil, fmt.Errorf("reading %s: %w", directory, errTooLarge)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	for _, object := range built.Resources() {
+		encoded, err := object.MarshalJSON()
+		if err != nil {
+			return nil, err
+		}
+		documents = append(documents, decode(Document{File: directory}, string(encoded))...)
+	}
+	return documents, nil
+}
+
+func (b *budget) readURL(ctx context.Context, url string) ([]Document, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
@@ -126,11 +149,11 @@ func readURL(ctx context.Context, url string) ([]Document, error) {
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("reading %s: %s", redact.URL(url), response.Status)
 	}
-	return readStream(redact.URL(url), response.Body)
+	return b.readStream(redact.URL(url), response.Body)
 }
 
 // readPaths reads a file, a directory, or whatever a pattern matches.
-func readPaths(pattern string, recursive bool) (documents []Document, err error) {
+func (b *budget) readPaths(pattern string, recursive bool) (documents []Document, err error) {
 	paths := []string{pattern}
 	if _, err := os.Stat(pattern); errors.Is(err, os.ErrNotExist) {
 		paths, _ = filepath.Glob(pattern) // a malformed pattern matches nothing
@@ -145,30 +168,18 @@ func readPaths(pattern string, recursive bool) (documents []Document, err error)
 			return nil, err
 		}
 		for _, file := range files {
-			found, err := readFile(file.(*resource.FileVisitor).Path)
+			name := file.(*resource.FileVisitor).Path
+			text, err := b.readFile(name)
 			if err != nil {
 				return nil, err
 			}
-			documents = append(documents, found...)
+			documents = append(documents, split(name, text)...)
 		}
 	}
 	return documents, nil
 }
 
-func readFile(path string) ([]Document, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	return readStream(path, file)
-}
-
-// readStream accepts UTF-8, and UTF-16 with a byte order mark.
-func readStream(name string, stream io.Reader) ([]Document, error) {
-	text, err := io.ReadAll(transform.NewReader(stream, unicode.BOMOverride(unicode.UTF8.NewDecoder())))
-	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", name, err)
-	}
-	return split(name, string(text)), nil
+func (b *budget) readStream(name string, stream io.Reader) ([]Document, error) {
+	text, err := b.read(name, stream)
+	return split(name, text), err
 }
