@@ -82,7 +82,11 @@ func (a *app) encode(value any) error {
 		if err != nil {
 			return err
 		}
-		text = append([]byte("---\n"), converted...)
+		escaped, err := view.EscapeYAML(converted)
+		if err != nil {
+			return err
+		}
+		text = append([]byte("---\n"), escaped...)
 	}
 
 	_, err := a.Out.Write(text)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
@@ -80,26 +79,7 @@ func (f ObjectFlags) Query(bucket string) (*v1alpha1.ObjectQuery, error) {
 
 // QuoteKey returns an object's key as one word for bash or zsh. It escapes whatever a terminal would not show exactly,
 // so that two keys never look the same in a table, and a copied key selects its object.
-func QuoteKey(key string) string {
-	isHidden := func(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneError }
-	if !strings.ContainsFunc(key, isHidden) && !strings.Contains(key, "  ") {
-		return wait.Quote([]string{key})
-	}
-
-	var quoted strings.Builder
-	for key != "" {
-		r, size := utf8.DecodeRuneInString(key)
-		if isHidden(r) || strings.ContainsRune(` '\!`, r) {
-			for _, b := range []byte(key[:size]) {
-				fmt.Fprintf(&quoted, `\x%02x`, b)
-			}
-		} else {
-			quoted.WriteString(key[:size])
-		}
-		key = key[size:]
-	}
-	return "$'" + quoted.String() + "'"
-}
+func QuoteKey(key string) string { return wait.Quote([]string{key}) }
 
 // Objects is the output of the backups command for one bucket.
 type Objects struct {

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"go.yaml.in/yaml/v3"
 )
 
 // isUnsafe reports whether a character can control a terminal, start a line, or reorder the text around it.
@@ -33,10 +35,45 @@ func Printable(text string) string {
 }
 
 // EscapeJSON escapes the unsafe characters that an encoder leaves in strings. The value stays the same.
-func EscapeJSON(encoded []byte) []byte {
+func EscapeJSON(encoded []byte) []byte { return escapeQuoted(encoded) }
+
+// EscapeYAML is EscapeJSON for one YAML document. It puts each string with an unsafe character into double quotes.
+func EscapeYAML(encoded []byte) ([]byte, error) {
+	if !bytes.ContainsFunc(encoded, needsEscape) {
+		return encoded, nil
+	}
+
+	var document yaml.Node
+	if err := yaml.Unmarshal(encoded, &document); err != nil {
+		return nil, err
+	}
+	quoteUnsafe(&document)
+
+	var quoted bytes.Buffer
+	encoder := yaml.NewEncoder(&quoted)
+	encoder.SetIndent(2)
+	encoder.CompactSeqIndent()
+	err := encoder.Encode(&document)
+	return escapeQuoted(quoted.Bytes()), err
+}
+
+func quoteUnsafe(node *yaml.Node) {
+	if strings.ContainsFunc(node.Value, needsEscape) {
+		node.Style = yaml.DoubleQuotedStyle
+	}
+	for _, child := range node.Content {
+		quoteUnsafe(child)
+	}
+}
+
+// needsEscape is isUnsafe for a document of several lines.
+func needsEscape(r rune) bool { return r != '\n' && isUnsafe(r) }
+
+// escapeQuoted escapes a document whose unsafe characters are all in double quotes.
+func escapeQuoted(encoded []byte) []byte {
 	var escaped bytes.Buffer
 	for _, r := range string(encoded) {
-		if r != '\n' && isUnsafe(r) {
+		if needsEscape(r) {
 			fmt.Fprintf(&escaped, `\u%04x`, r)
 		} else {
 			escaped.WriteRune(r)

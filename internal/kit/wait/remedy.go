@@ -2,14 +2,18 @@ package wait
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 )
 
@@ -89,13 +93,32 @@ func KindOf(object Object) string {
 
 var plainArgument = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// Quote formats a command for a POSIX shell, which passes on each argument unchanged.
-func Quote(command []string) string {
-	quoted := slices.Clone(command)
-	for i, argument := range command {
-		if !plainArgument.MatchString(argument) {
-			quoted[i] = "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
-		}
+// Quote formats a command for a shell, which passes on each argument unchanged. The result has only characters that a
+// terminal shows exactly. An argument that needs escapes for that requires bash, zsh or a recent POSIX shell.
+func Quote(command []string) string { return strings.Join(lists.Map(command, quoteArgument), " ") }
+
+func quoteArgument(argument string) string {
+	switch {
+	case plainArgument.MatchString(argument):
+		return argument
+	case !strings.ContainsFunc(argument, IsHidden) && !strings.Contains(argument, "  "): // output joins runs of spaces
+		return "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
 	}
-	return strings.Join(quoted, " ")
+
+	var quoted strings.Builder
+	for argument != "" {
+		r, size := utf8.DecodeRuneInString(argument)
+		if IsHidden(r) || strings.ContainsRune(` '\!`, r) {
+			for _, b := range []byte(argument[:size]) {
+				fmt.Fprintf(&quoted, `\x%02x`, b)
+			}
+		} else {
+			quoted.WriteString(argument[:size])
+		}
+		argument = argument[size:]
+	}
+	return "$'" + quoted.String() + "'"
 }
+
+// IsHidden reports whether a character cannot be copied from a terminal.
+func IsHidden(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneError }

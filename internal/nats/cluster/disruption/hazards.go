@@ -2,6 +2,7 @@ package disruption
 
 import (
 	"cmp"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -39,10 +40,18 @@ func allHazards(snap observe.Snapshot) []settled.Hazard {
 	}))
 }
 
-// tokenOf returns the entry of a hazard in the consent's list, which can have no space or comma.
+// tokenOf returns the entry of a hazard in the consent's list, which can have no space or comma. A client chooses the
+// name of a stream, so the token also escapes what the user could not copy into a manifest.
 func tokenOf(h settled.Hazard) string {
-	stream := strings.NewReplacer(" ", "%20", ",", "%2C").Replace(h.Stream.Account + "/" + h.Stream.Name)
-	return stream + ":" + string(h.Defect)
+	var token strings.Builder
+	for _, r := range h.Stream.Account + "/" + h.Stream.Name {
+		if r == ' ' || r == ',' || wait.IsHidden(r) {
+			token.WriteString(url.PathEscape(string(r)))
+		} else {
+			token.WriteRune(r)
+		}
+	}
+	return token.String() + ":" + string(h.Defect)
 }
 
 func acceptLoss(cluster *v1beta1.NatsCluster, hazards ...settled.Hazard) consent.Consent {
