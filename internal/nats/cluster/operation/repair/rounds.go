@@ -26,6 +26,10 @@ var gateScanned = wait.Gate{Name: "RepairedServerScanned"}
 func afterLastStep(snap observe.Snapshot, now metav1.Time) *Result {
 	cluster := snap.Cluster
 	j := cluster.Status.Repair
+	if w := checkCompared(snap); w.Blocks() {
+		w = w.With(wait.InspectPod(cluster.Namespace, render.PodName(j.Server)), cancelRemedy(cluster, j.Server))
+		return &Result{Journal: j, Waits: wait.Operation{Name: Operation, Step: "Compare"}.Running(w.On(j.Server))}
+	}
 	if j.ContinueAfter == nil {
 		return &Result{}
 	}
@@ -52,6 +56,21 @@ func afterLastStep(snap observe.Snapshot, now metav1.Time) *Result {
 		return &Result{}
 	}
 	return &Result{Journal: next, Waits: operation.Running()}
+}
+
+// checkCompared blocks while the status still lists a repaired group, only because its replicas have not been compared
+// since the last restart. A repair that ended then would seem to have failed.
+func checkCompared(snap observe.Snapshot) wait.Wait {
+	status := snap.Cluster.Status
+	for _, repaired := range status.Repair.Groups {
+		entry := replicas.EntryOf(replicas.Entries(status), repaired.GroupReference)
+		now, exists := snap.Settled.Replicas[repaired.GroupReference]
+		showsDamage := now.Reason != "" || len(replicas.Faulty(entry)) > 0
+		if entry.ID != "" && exists && !showsDamage {
+			return observe.GateSettled.Closed("waiting to compare the replicas of " + now.Title + " after the last restart")
+		}
+	}
+	return wait.Wait{}
 }
 
 // checkListed blocks until the status has the next damaged streams of the repaired server, with their examinations.
