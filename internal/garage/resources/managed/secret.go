@@ -5,8 +5,10 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"maps"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -76,7 +78,8 @@ func (s *Session) WriteSecret(
 	}
 
 	at := apply.At(live)
-	if live.UID != "" && live.Type != secretType { // the type is immutable
+	isRecreated := live.UID != "" && live.Type != secretType // the type is immutable
+	if isRecreated {
 		// The API server validates before it checks for an existing name, so a bad type cannot cost the old Secret.
 		if err := s.Client.Create(ctx, desired.DeepCopy(), client.DryRunAll); client.IgnoreAlreadyExists(err) != nil {
 			return err
@@ -92,6 +95,9 @@ func (s *Session) WriteSecret(
 	} else {
 		err = s.Applier.ApplyAt(ctx, s.object, desired, at)
 	}
+	if err == nil && isRecreated {
+		err = s.restoreForeignEntries(ctx, live, desired)
+	}
 	if err != nil {
 		return err
 	}
@@ -101,4 +107,31 @@ func (s *Session) WriteSecret(
 		s.Emit("SecretWritten", "Wrote Secret %s", live.Name)
 	}
 	return nil
+}
+
+// restoreForeignEntries gives a recreated Secret the labels, annotations and data keys that other tools added to the
+// old one. They get another field manager, because the next apply would otherwise remove them.
+func (s *Session) restoreForeignEntries(ctx context.Context, old, desired *corev1.Secret) error {
+	isOwn := func(path ...string) bool { return s.Applier.Owns(old, path...) }
+	restored := desired.DeepCopy()
+	restored.Labels = withForeign(desired.Labels, old.Labels, func(key string) bool {
+		return isOwn("metadata", "labels", key)
+	})
+	restored.Annotations = withForeign(desired.Annotations, old.Annotations, func(key string) bool {
+		return isOwn("metadata", "annotations", key)
+	})
+	restored.Data = withForeign(desired.Data, old.Data, func(key string) bool { return isOwn("data", key) })
+	if equality.Semantic.DeepEqual(restored, desired) {
+		return nil
+	}
+	return s.Client.Patch(ctx, restored, client.MergeFrom(desired), client.FieldOwner(s.Applier.Owner+"-restored"))
+}
+
+// withForeign returns the desired entries, and the old ones that are not the operator's own.
+func withForeign[V any](desired, old map[string]V, isOwn func(key string) bool) map[string]V {
+	all := map[string]V{}
+	maps.Copy(all, old)
+	maps.DeleteFunc(all, func(key string, _ V) bool { return isOwn(key) })
+	maps.Copy(all, desired)
+	return all
 }
