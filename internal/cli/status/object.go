@@ -117,8 +117,11 @@ func describeObject(object unstructured.Unstructured, trusted accountSet) Object
 	}
 }
 
+// lacksGrant reports whether a wait is for a reference that the spec makes by name. Only then does its remedy have the
+// command that prints the grant. The grants for those references do not help with any other, such as spec.bucketId.
 func lacksGrant(w common.Wait) bool {
-	return cmp.Or(w.Reason, w.Gate) == garagev1beta1.ReasonReferenceNotPermitted
+	hasCommand := slices.ContainsFunc(w.Remedies, func(remedy common.Remedy) bool { return len(remedy.Command) > 0 })
+	return hasCommand && cmp.Or(w.Reason, w.Gate) == garagev1beta1.ReasonReferenceNotPermitted
 }
 
 // missingGrants returns the manifests that a GarageKey or GarageBucket needs, and "" for other kinds. If the user may

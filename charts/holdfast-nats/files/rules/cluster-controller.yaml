@@ -11,6 +11,10 @@
 - apiGroups: [cluster.nats.mikluko.io]
   resources: [natsclusters/finalizers]
   verbs: [update]
+# A NatsConnection whose Secret is missing names the NatsUser that is about to write it.
+- apiGroups: [auth.nats.mikluko.io]
+  resources: [natsusers]
+  verbs: [list]
 # Resolves the references in spec.auth and spec.leafRemotes.
 - apiGroups: [nats.mikluko.io]
   resources: [natsaccounttrusts, natsconnections, natsoperatortrusts, natsreferencegrants]

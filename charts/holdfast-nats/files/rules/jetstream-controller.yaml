@@ -21,6 +21,10 @@
 - apiGroups: [nats.mikluko.io]
   resources: [natsconnections/status]
   verbs: [update]
+# A NatsConnection whose Secret is missing names the NatsUser that is about to write it.
+- apiGroups: [auth.nats.mikluko.io]
+  resources: [natsusers]
+  verbs: [list]
 # The status names the streams whose replicas differ, and must therefore not be moved or removed.
 - apiGroups: [cluster.nats.mikluko.io]
   resources: [natsclusters]

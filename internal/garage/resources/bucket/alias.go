@@ -219,7 +219,13 @@ func (s *syncer) checkAliasIsFree(ctx context.Context) error {
 		s.Inventory.Invalidate(s.Identity())
 		return resource.ErrReadAgain
 	}
-	return nameTaken(s.alias(), other.ID, isNew)
+	return nameTaken(s.alias(), other.ID, isNew && s.mayAdopt(ctx, other.ID))
+}
+
+// mayAdopt reports whether spec.bucketId could name the bucket: no GarageBucket has it, and a tenant has the grant.
+func (s *syncer) mayAdopt(ctx context.Context, id string) bool {
+	managers, err := s.ListBuckets(ctx, managed.WithBucketID(id))
+	return err == nil && len(managers) == 0 && s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id) == nil
 }
 
 func nameTaken(alias, id string, mayAdopt bool) error {

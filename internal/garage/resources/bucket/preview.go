@@ -199,8 +199,7 @@ func (p *previewer) previewName(ctx context.Context) error {
 		return p.checkReserved(ctx, alias)
 	}
 
-	managers, _ := p.ListBuckets(ctx, managed.WithBucketID(named.ID))
-	return nameTaken(alias, named.ID, len(managers) == 0 && p.observed.ID == "")
+	return nameTaken(alias, named.ID, p.observed.ID == "" && p.mayAdopt(ctx, named.ID))
 }
 
 // previewCreation returns a Problem if the namespace may not have the new bucket, and otherwise counts it.

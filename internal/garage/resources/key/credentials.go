@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
@@ -350,7 +351,11 @@ func (s *syncer) checkUnmanaged(ctx context.Context, id string) error {
 
 	for _, other := range managers.Items {
 		if other.UID != s.key.UID && s.InCluster(ctx, &other, other.Spec.ClusterRef) {
-			return resource.Blocked(gateReleased.Closedf("Another GarageKey already manages key %s.", id)).
+			manager := "A GarageKey in another namespace" // its name is not this team's to know
+			if other.Namespace == s.key.Namespace || !s.IsTenant() {
+				manager = "GarageKey " + client.ObjectKeyFromObject(&other).String()
+			}
+			return resource.Blocked(gateReleased.Closedf("%s already manages key %s.", manager, id)).
 				With(s.editImport("Import a different key, or remove spec.importKey"))
 		}
 	}

@@ -19,14 +19,19 @@ import (
 	"github.com/nats-io/nkeys"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/login"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 )
 
 // Resolve reads the Secrets of connection, always from its own namespace. It returns a problem if one is missing or
@@ -34,8 +39,13 @@ import (
 func Resolve(
 	ctx context.Context, secrets client.Reader, connection *natsv1beta1.NatsConnection,
 ) (login.Settings, error) {
-	r := &reader{client: secrets, namespace: connection.Namespace, secrets: map[string]*corev1.Secret{}}
 	spec := connection.Spec
+	r := &reader{
+		client:      secrets,
+		namespace:   connection.Namespace,
+		credentials: spec.Credentials.SecretKeyRef.Name,
+		secrets:     map[string]*corev1.Secret{},
+	}
 	ca := spec.TLS.CA.SecretKeyRef
 	pair := spec.TLS.ClientCertificate
 	user := spec.Credentials.SecretKeyRef
@@ -78,8 +88,10 @@ func Resolve(
 type reader struct {
 	client    client.Reader
 	namespace string
-	secrets   map[string]*corev1.Secret
-	err       error
+	// credentials names the Secret with the JWT, if there is one.
+	credentials string
+	secrets     map[string]*corev1.Secret
+	err         error
 }
 
 // read returns a validated value. It returns nil if name is empty, and after an error.
@@ -93,8 +105,7 @@ func (r *reader) read(ctx context.Context, name, key string, validate func([]byt
 		r.secrets[name] = &corev1.Secret{}
 		err := r.client.Get(ctx, id, r.secrets[name])
 		if apierrors.IsNotFound(err) {
-			r.err = resource.Waiting(natsv1beta1.ReasonSecretNotFound, "Secret %s does not exist.", id).
-				With(wait.Do("Create it"))
+			r.err = r.explainMissing(ctx, id)
 			return nil
 		}
 		if err != nil {
@@ -112,6 +123,37 @@ func (r *reader) read(ctx context.Context, name, key string, validate func([]byt
 			With(wait.Do("Correct the Secret"))
 	}
 	return value
+}
+
+// explainMissing returns the problem of a Secret that does not exist. The user must not create that of a NatsUser,
+// whose controller writes it again, as in a rotation.
+func (r *reader) explainMissing(ctx context.Context, secret client.ObjectKey) error {
+	if user := r.findUser(ctx, secret); user.Name != "" {
+		return resource.Waiting(natsv1beta1.ReasonSecretNotFound, "Waiting for NatsUser %s to write Secret %s.",
+			user.Name, secret).With(resource.Inspect("Check its Ready condition", authv1beta1.KindNatsUser, user))
+	}
+	return resource.Waiting(natsv1beta1.ReasonSecretNotFound, "Secret %s does not exist.", secret).
+		With(wait.Do("Create it"))
+}
+
+// findUser returns the NatsUser that stores its credentials in the Secret. The key is empty if none can be found.
+func (r *reader) findUser(ctx context.Context, secret client.ObjectKey) client.ObjectKey {
+	if secret.Name != r.credentials {
+		return client.ObjectKey{}
+	}
+
+	// The list is unstructured, because not every controller's scheme has the kind. Its CRD may be missing too.
+	var users unstructured.UnstructuredList
+	users.SetGroupVersionKind(authv1beta1.GroupVersion.WithKind(authv1beta1.KindNatsUser + "List"))
+	_ = r.client.List(preview.Optional(ctx), &users, client.InNamespace(secret.Namespace))
+	for _, item := range users.Items {
+		var user authv1beta1.NatsUser
+		err := runtime.DefaultUnstructuredConverter.FromUnstructured(item.Object, &user)
+		if err == nil && user.DeletionTimestamp == nil && keys.CredentialsOf(&user).Name == secret.Name {
+			return client.ObjectKeyFromObject(&user)
+		}
+	}
+	return client.ObjectKey{}
 }
 
 // readDisclosed returns a value that is sent to the server as it is, without a final line break. The author of the

@@ -47,6 +47,22 @@ type Usage struct {
 	refused, relief string
 }
 
+// staticFields maps the JetStream limits of a NatsAccount to their names in a NatsCluster's spec.staticAuth.
+var staticFields = map[string]string{
+	"diskStorage": "maxFileStore", "memoryStorage": "maxMemoryStore", "streams": "maxStreams", "consumers": "maxConsumers",
+}
+
+// StaticField returns the name that a JetStream limit of a NatsAccount has in spec.staticAuth.
+func StaticField(field string) string { return cmp.Or(staticFields[field], field) }
+
+// InStaticAccount returns the usage with the name that its limit has in spec.staticAuth.
+func (u Usage) InStaticAccount() Usage {
+	if u.OfAccount {
+		u.Field = StaticField(u.Field)
+	}
+	return u
+}
+
 // Ratio returns the used share of the limit.
 func (u Usage) Ratio() float64 { return u.used / u.limit }
 

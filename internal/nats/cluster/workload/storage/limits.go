@@ -208,9 +208,6 @@ func findPressure(servers observe.Servers, verdict settled.Verdict, threshold fl
 	return full, overcommitted
 }
 
-// staticFields maps the limits of package quota to their fields in spec.staticAuth.
-var staticFields = map[string]string{"diskStorage": "maxFileStore", "memoryStorage": "maxMemoryStore"}
-
 // findFullAccounts describes the static accounts that are at or near a limit. A NatsAccount reports its own.
 func findFullAccounts(verdict settled.Verdict, isWarning bool) (full []string) {
 	accounts := map[string]settled.LimitedAccount{}
@@ -227,8 +224,7 @@ func findFullAccounts(verdict settled.Verdict, isWarning bool) (full []string) {
 		}
 		for _, usage := range accounts[id].Limits.Usages(quota.Distinct(accounts[id].Streams)) {
 			if usage.IsNear(isWarning) {
-				usage.Field = staticFields[usage.Field]
-				full = append(full, usage.Describe("Account "+id))
+				full = append(full, usage.InStaticAccount().Describe("Account "+id))
 			}
 		}
 	}

@@ -8,8 +8,10 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
@@ -98,6 +100,9 @@ func (s *session) readAccount(ctx context.Context) {
 	if tiers := s.accounts.get(ctx, s.conn, s.api.Transport, s.accountMaxAge()); tiers != nil {
 		s.memo.tiers = tiers
 	}
+	if s.memo.isStatic == nil && slices.ContainsFunc(s.memo.tiers, quota.Tier.LimitsStorage) {
+		s.memo.isStatic = new(s.isInStaticAccount(ctx))
+	}
 }
 
 // accountMaxAge is short enough for each resync to get a new reading.
@@ -131,5 +136,22 @@ func (s *session) reportQuota() {
 	}
 
 	isWarning := meta.IsStatusConditionFalse(s.Status.Conditions, v1beta1.ConditionQuotaAvailable)
+	if ptr.Deref(s.memo.isStatic, false) {
+		usages = lists.Map(usages, quota.Usage.InStaticAccount)
+	}
 	s.SetConditions(quota.Condition(s.Noun, usages, isWarning))
+}
+
+// isInStaticAccount reports whether the resource's NatsCluster is known, and declares its accounts in spec.staticAuth.
+func (s *session) isInStaticAccount(ctx context.Context) bool {
+	connection := &natsv1beta1.NatsConnection{}
+	if err := s.access.Client.Get(ctx, s.connection, connection); err != nil {
+		return false
+	}
+	if connection.Spec.Credentials.SecretKeyRef.Name != "" { // a JWT
+		return false
+	}
+
+	cluster, _, _ := s.readNatsCluster(ctx, connection) // only the wording of advice depends on it
+	return cluster != nil && cluster.Spec.StaticAuth != nil
 }

@@ -98,6 +98,8 @@ type memo struct {
 	nextRaise time.Time
 	// tiers is the last known usage of the account.
 	tiers []quota.Tier
+	// isStatic is nil until the account limits storage, and then says whether spec.staticAuth declares it.
+	isStatic *bool
 	// drift describes the last drift that was corrected. It is reported until driftEnd, because the correction itself
 	// causes an advisory, and so another reconcile.
 	drift    string

@@ -33,6 +33,7 @@ func (s *session) describeRequest(ctx context.Context, current, request config.C
 		Current:       current,
 		Resource:      s.identity,
 		SharesAccount: s.connection.Namespace != s.key.Namespace,
+		IsStatic:      s.isInStaticAccount,
 		IsOwned: func(other *jsapi.Info) bool {
 			seen := observe(other)
 			exists, err := s.ownerExists(ctx, other.Name(), seen)

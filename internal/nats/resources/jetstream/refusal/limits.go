@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/quota"
 )
 
 // A medium is memory or file storage, with the fields that limit it.
@@ -38,8 +39,13 @@ func mediumOf(stream config.Config, usage jsapi.Usage) medium {
 
 func formatBytes(bytes int64) string { return resource.NewQuantity(bytes, resource.BinarySI).String() }
 
-// raise names a limit of the account. The same fields exist in a NatsAccount and in spec.staticAuth.
-func raise(field string) string { return "raise the account's JetStream limit " + field }
+// raise returns the advice for a limit of the account, which is given by its name in a NatsAccount.
+func (r Request) raise(ctx context.Context, field string) string {
+	if r.IsStatic != nil && r.IsStatic(ctx) {
+		field = quota.StaticField(field) + " in the NatsCluster's spec.staticAuth"
+	}
+	return "raise the account's JetStream limit " + field
+}
 
 // storage explains an error that a server returns both for the account's limit and for its own.
 func (r Request) storage(ctx context.Context, _ *jswire.Error) (cause, advice string) {
@@ -79,7 +85,7 @@ func (r Request) storage(ctx context.Context, _ *jswire.Error) (cause, advice st
 	}
 	return fmt.Sprintf("The account may use %s of %s, its other streams reserve %s, and this one needs %s",
 			formatBytes(m.limit), m.noun, formatBytes(reserved), formatNeed(needed)),
-		"Lower spec.maxBytes here or on another stream, or " + raise(m.accountField)
+		"Lower spec.maxBytes here or on another stream, or " + r.raise(ctx, m.accountField)
 }
 
 func formatNeed(bytes int64) string {
@@ -132,7 +138,7 @@ func (r Request) streamSize(ctx context.Context, _ *jswire.Error) (cause, advice
 
 	m := mediumOf(r.Config, account.UsageFor(replicasOf(r.Config)))
 	return fmt.Sprintf("The account allows %s of %s per stream, and this one asks for %s",
-		formatBytes(m.streamLimit), m.noun, formatBytes(size)), "Lower spec.maxBytes, or " + raise(m.streamField)
+		formatBytes(m.streamLimit), m.noun, formatBytes(size)), "Lower spec.maxBytes, or " + r.raise(ctx, m.streamField)
 }
 
 func (r Request) streamCount(ctx context.Context, _ *jswire.Error) (cause, advice string) {
@@ -143,7 +149,7 @@ func (r Request) streamCount(ctx context.Context, _ *jswire.Error) (cause, advic
 
 	limit := account.UsageFor(replicasOf(r.Config)).Limits.MaxStreams
 	return fmt.Sprintf("The account has reached its limit of %d streams, which includes buckets", limit),
-		"Delete a stream, or " + raise("streams")
+		"Delete a stream, or " + r.raise(ctx, "streams")
 }
 
 func (r Request) tier(context.Context, *jswire.Error) (cause, advice string) {
@@ -175,7 +181,7 @@ func (r Request) consumerCount(ctx context.Context, _ *jswire.Error) (cause, adv
 		return fmt.Sprintf(reached, stream.Name(), "its", own), "Delete a consumer, or raise the stream's maxConsumers"
 	case account.MaxConsumers > 0:
 		return fmt.Sprintf(reached, stream.Name(), "the account's", account.MaxConsumers),
-			"Delete a consumer, or " + raise("consumers")
+			"Delete a consumer, or " + r.raise(ctx, "consumers")
 	}
 	return fmt.Sprintf("Stream %s has reached the servers' default limit of consumers", stream.Name()),
 		"Delete a consumer, or set the stream's maxConsumers"
@@ -195,7 +201,7 @@ func (r Request) ackPending(ctx context.Context, _ *jswire.Error) (cause, advice
 			"Lower spec.maxAckPending, or raise the stream's consumerLimits.maxAckPending"
 	}
 	if account.MaxAckPending > 0 && wanted > account.MaxAckPending {
-		return fmt.Sprintf(exceeds, wanted, "the account"), "Lower spec.maxAckPending, or " + raise("maxAckPending")
+		return fmt.Sprintf(exceeds, wanted, "the account"), "Lower spec.maxAckPending, or " + r.raise(ctx, "maxAckPending")
 	}
 	return "", ""
 }

@@ -64,6 +64,8 @@ type Request struct {
 	SharesAccount bool
 	// IsOwned reports whether the resource in an object's marker still exists, or may.
 	IsOwned func(*jsapi.Info) bool
+	// IsStatic, if set, reports whether the account is declared in a NatsCluster's spec.staticAuth.
+	IsStatic func(context.Context) bool
 }
 
 // An explainer returns an empty cause if it cannot find one.
