@@ -19,6 +19,8 @@ rules:
     verbs: [get, list]
   - {apiGroups: [""], resources: [persistentvolumeclaims, persistentvolumes], verbs: [patch]}
   - {apiGroups: [""], resources: [persistentvolumeclaims, pods], verbs: [delete]}
+  - {apiGroups: [""], resources: [pods], verbs: [create]}
+  - {apiGroups: [""], resources: [services], verbs: [create, patch]}
   - {apiGroups: [""], resources: [persistentvolumes, pods/log, secrets], verbs: [get]}
   - {apiGroups: [""], resources: [pods/portforward, pods/exec], verbs: [get, create]}
   - apiGroups: [admissionregistration.k8s.io]
@@ -28,11 +30,11 @@ rules:
   - {apiGroups: [batch], resources: [jobs], verbs: [list]}
   - {apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [get, list]}
   - {apiGroups: [garage.rajsingh.info], resources: [garagenodes], verbs: [watch]}
-  - {apiGroups: [gateway.networking.k8s.io], resources: [httproutes], verbs: [list]}
+  - {apiGroups: [gateway.networking.k8s.io], resources: [httproutes], verbs: [list, create, patch]}
   - {apiGroups: [jetstream.nats.io], resources: [accounts, consumers, keyvalues, objectstores, streams], verbs: [list]}
   - {apiGroups: [karpenter.sh], resources: [nodeclaims], verbs: [get]}
   - {apiGroups: [monitoring.coreos.com], resources: [prometheusrules, servicemonitors], verbs: [list]}
-  - {apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list]}
-  - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list]}
+  - {apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list, create, patch]}
+  - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list, create, patch]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, list]}
   - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [get]}

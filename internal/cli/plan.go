@@ -31,10 +31,12 @@ For a Ceph OSD, predict its replacement, which needs the Rook toolbox. Nothing i
 It needs permission to get, list, create and patch the kinds in the manifests. To check a change against the servers,
 it also needs the following in their namespace, and in that of a NatsConnection: get and list on Holdfast's resources,
 Pods and Services, get on the Secrets with the credentials, and create on pods/portforward. For a cluster, it needs read
-access to the cluster's objects, and list on the operators' Deployments.
+access to the cluster's objects, and list on the operators' Deployments. To validate what the operator would write in
+a dry run, it needs create on Pods, and create and patch on Services, NetworkPolicies, Ingresses and HTTPRoutes.
 
-Exits with 4 if a change would discard data or credentials. Otherwise, exits with 2 if a change would be rejected or
-blocked, and with 3 if its effect is unknown. An AtRisk line marks an unknown effect that may delete data.`,
+Exits with 4 if a change would discard data or credentials, or withdraw a grant that is in use. Otherwise, exits with 2
+if a change would be rejected or blocked, and with 3 if its effect is unknown. An AtRisk line marks an unknown effect
+that may delete data. Gain and Lose lines name who gains and who loses access.`,
 		Example: `  kubectl holdfast plan -f nats.yaml
   kubectl holdfast plan -k overlays/production --server-side --field-manager kustomize-controller
   kubectl holdfast plan osd.5 -n rook-ceph`,
@@ -86,7 +88,7 @@ func (a *app) reportPlan(result *plan.Result) error {
 	}
 
 	switch {
-	case result.Has(preview.Discard):
+	case result.Has(preview.Discard, preview.Revoke):
 		a.exitCode = ExitLoss
 	case result.Has(preview.Rejected, preview.Blocked):
 		a.answerNo()

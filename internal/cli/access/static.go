@@ -8,12 +8,14 @@ import (
 
 	"github.com/nats-io/jwt/v2"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/accounts"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
@@ -24,17 +26,13 @@ const KindStaticUser = "static user"
 // readStaticAccount returns an account of spec.staticAuth, or that of a cluster without authentication.
 func readStaticAccount(ctx context.Context, c *catalog.Catalog, name string, cluster *v1beta1.NatsCluster) account {
 	found := account{name: cmp.Or(name, render.GlobalAccount)}
-	if cluster.Spec.StaticAuth == nil && mayDefineUsers(cluster.Spec.ExtraConfig) {
-		found.isUnknown = true
-		found.notes = []string{
-			"The users are unknown, because spec.extraConfig can define them. If it defines none, every client has access.",
-		}
+	open, hasLogins := found.findOpenServers(ctx, c, cluster)
+	if cluster.Spec.StaticAuth == nil && !hasLogins {
+		found.addAnyone(cluster, "the cluster declares no authentication")
 		return found
 	}
-	if cluster.Spec.StaticAuth == nil {
-		anyone := Entry{Kind: "client", Name: "anyone", Details: []string{"the cluster declares no authentication"}}
-		found.principals = []principal{userWith(anyone, jwt.Permissions{})}
-		return found
+	if len(open) > 0 {
+		found.addAnyone(cluster, "through "+msgfmt.Names(open)+", until every server has the logins")
 	}
 
 	auth := found.readAuth(ctx, c, cluster)
@@ -66,6 +64,43 @@ func readStaticAccount(ctx context.Context, c *catalog.Catalog, name string, clu
 	return found
 }
 
+// addAnyone adds every client, unless spec.extraConfig can require a login.
+func (a *account) addAnyone(cluster *v1beta1.NatsCluster, detail string) {
+	if mayDefineUsers(cluster.Spec.ExtraConfig) {
+		a.isUnknown = true
+		a.notes = append(a.notes,
+			"The users are unknown, because spec.extraConfig can define them. If it defines none, every client has access.")
+		return
+	}
+	a.principals = append(a.principals,
+		userWith(Entry{Kind: "client", Name: anyone, Details: []string{detail}}, jwt.Permissions{}))
+}
+
+// findOpenServers returns the servers that have started without spec.staticAuth, and whether any other has its logins.
+// Adding or removing that field takes effect with each server's restart.
+func (a *account) findOpenServers(
+	ctx context.Context, c *catalog.Catalog, cluster *v1beta1.NatsCluster,
+) (open []string, hasLogins bool) {
+	var list corev1.PodList
+	err := c.Session.List(ctx, &list, client.InNamespace(cluster.Namespace),
+		client.MatchingLabels{v1beta1.LabelCluster: cluster.Name}, client.HasLabels{v1beta1.LabelServer})
+	isChanging := cluster.Status.ObservedGeneration != cluster.Generation ||
+		meta.IsStatusConditionTrue(cluster.Status.Conditions, v1beta1.ConditionProgressing) || len(cluster.Status.Waits) > 0
+	if err != nil && isChanging {
+		a.notes = append(a.notes, catalog.Explain("the servers' Pods", err)+
+			" If an edit has just added spec.staticAuth, anyone has access until every server has restarted.")
+	}
+
+	for _, pod := range list.Items {
+		if render.MountsAccounts(pod.Spec) {
+			hasLogins = true
+		} else {
+			open = append(open, pod.Labels[v1beta1.LabelServer])
+		}
+	}
+	return open, hasLogins
+}
+
 // mayDefineUsers reports whether the extra configuration has, or as a Secret may have, settings for logins.
 func mayDefineUsers(extra v1beta1.ExtraConfig) bool {
 	var inline struct{ Accounts, Authorization any } // like the servers, this ignores the case of keys
@@ -92,7 +127,7 @@ func (a *account) readAuth(ctx context.Context, c *catalog.Catalog, cluster *v1b
 	}
 	a.notes = append(a.notes, "The users are those of the NatsCluster's spec, because Secret "+key.String()+
 		" cannot be read. The servers can have others while an edit is pending.")
-	return cluster.Spec.StaticAuth
+	return cmp.Or(cluster.Spec.StaticAuth, &v1beta1.StaticAuth{})
 }
 
 func (a *account) addStaticUsers(declared v1beta1.StaticAccount, namespace string) {

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -64,6 +65,21 @@ func (f filter) restriction(patterns []string) string {
 		return ""
 	}
 	return strings.Join(parts, " ")
+}
+
+// beyond describes the subjects that the filter has and the other lacks, or returns "" if there are none.
+func (f filter) beyond(other filter) string {
+	var found []string
+	notAllowed := filter{allow: f.allow, deny: slices.Concat(f.deny, other.allow)}
+	if notAllowed.hasAny(">") {
+		found = append(found, cmp.Or(notAllowed.restriction([]string{">"}), ">"))
+	}
+	for _, denied := range f.within(other.deny...) {
+		if (filter{allow: other.allow, deny: f.deny}).hasAny(denied) {
+			found = append(found, denied)
+		}
+	}
+	return strings.Join(found, ", ")
 }
 
 // leavesAny reports whether a subject of the pattern is not denied. If any is, so is one with unnamed tokens in place

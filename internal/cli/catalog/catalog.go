@@ -168,14 +168,9 @@ func (c *Catalog) Denied() []string {
 	return lists.Unique(kinds)
 }
 
-// IsDenied reports whether RBAC has refused a request. Port forwarding and the NATS client keep only the error's text.
-func IsDenied(err error) bool {
-	return apierrors.IsForbidden(err) || (err != nil && strings.Contains(err.Error(), " is forbidden: User "))
-}
-
 // Explain returns a sentence that says why something could not be read.
 func Explain(what string, err error) string {
-	if IsDenied(err) {
+	if kube.IsDenied(err) {
 		return fmt.Sprintf("RBAC does not let you query %s.", what)
 	}
 	return fmt.Sprintf("Cannot query %s: %s.", what, strings.TrimSuffix(err.Error(), "."))

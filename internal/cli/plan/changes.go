@@ -17,8 +17,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 )
 
-// changes describes the differences in spec, labels and annotations. It does not show values that can be secret.
-func changes(before, after *unstructured.Unstructured) []string {
+// changes returns the paths of the differences in spec, labels and annotations, and a description of each. Those do not
+// show values that can be secret.
+func changes(before, after *unstructured.Unstructured) (fields, found []string) {
 	old := flatten(before.Object)
 	next := flatten(after.Object)
 	shownOld := flatten(sanitize.Object(before.Object))
@@ -32,14 +33,14 @@ func changes(before, after *unstructured.Unstructured) []string {
 
 	all := maps.Clone(old)
 	maps.Copy(all, next)
-	var found []string
 	for _, field := range slices.Sorted(maps.Keys(all)) {
 		isDeclared := declared.MatchString(field) && !strings.HasSuffix(field, corev1.LastAppliedConfigAnnotation)
 		if isDeclared && old[field] != next[field] {
+			fields = append(fields, field)
 			found = append(found, fmt.Sprintf("%s: %s -> %s", field, show(old, shownOld, field), show(next, shownNext, field)))
 		}
 	}
-	return found
+	return fields, found
 }
 
 // hideSecrets removes the manifest's secret values from a message of the API server, which quotes what it rejects.

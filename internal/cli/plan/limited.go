@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -23,33 +23,22 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
 )
 
-// denial matches the API server's message for a request that RBAC denies. The controllers pass it on only as text.
-var denial = regexp.MustCompile(
-	`is forbidden: User "[^"]*" cannot (\w+) resource "([^"]+)" in API group "[^"]*"(?: in the namespace "([^"]+)")?`)
-
 // takeDenials removes the Unknown steps that a missing permission has caused, and returns those permissions.
 func takeDenials(object *Object) (permissions []string) {
 	object.Steps = slices.DeleteFunc(object.Steps, func(step preview.Step) bool {
-		match := denial.FindStringSubmatch(step.Reason)
-		if match == nil || step.Action != preview.Unknown {
-			return false
+		permission := kube.MissingPermission(step.Err)
+		if permission != "" {
+			permissions = append(permissions, permission)
 		}
-
-		scope := "in all namespaces"
-		if match[3] != "" {
-			scope = "in namespace " + match[3]
-		}
-		permissions = append(permissions, match[1]+" "+match[2]+" "+scope)
-		return true
+		return permission != ""
 	})
 	return lists.Unique(permissions)
 }
 
 // predictFromResources completes a prediction that lacks the given permissions, from the spec and the status of the
-// user's own resources. The result stays Unknown unless the operator has nothing new to do.
+// user's own resources. The result stays Unknown unless every change is harmless.
 func (p Planner) predictFromResources(ctx context.Context, object *Object, accepted client.Object, denied []string) {
-	isLabel := func(change string) bool { return strings.HasPrefix(change, "metadata.labels.") }
-	if object.stored != nil && lists.All(object.Changes, isLabel) && !p.editsNodesOf(ctx, accepted) {
+	if object.stored != nil && lists.All(object.fields, isHarmless) && !p.editsNodesOf(ctx, accepted) {
 		if waits := waitsOf(object.stored); wait.NeedsUser(waits) {
 			object.Steps.Note(preview.Wait, wait.Message(waits))
 		}
@@ -69,6 +58,18 @@ func (p Planner) predictFromResources(ctx context.Context, object *Object, accep
 	}
 	object.Steps.Note(preview.Unknown, fmt.Sprintf("The servers can still refuse the change, or discard data. "+
 		"Checking that needs permission to %s. The --help text lists all permissions.", msgfmt.Names(denied)))
+}
+
+// ownDomains are in the keys of the annotations that the operators act on.
+var ownDomains = []string{"holdfast.dev/", "mikluko.io/", "rajsingh.info/"}
+
+// isHarmless reports whether a field only describes an object, so that the servers accept any change of it.
+func isHarmless(field string) bool {
+	if key, isAnnotation := strings.CutPrefix(field, "metadata.annotations."); isAnnotation {
+		return !slices.ContainsFunc(ownDomains, func(domain string) bool { return strings.Contains(key, domain) })
+	}
+	return field == "spec.description" || strings.HasPrefix(field, "spec.metadata.") ||
+		strings.HasPrefix(field, "metadata.labels.")
 }
 
 // editsNodesOf reports whether the object is a GarageCluster, and the input adds or edits one of its GarageNodes. The

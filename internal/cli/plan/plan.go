@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -61,6 +62,8 @@ type Object struct {
 
 	// setsReplicas is true if the manifest itself asks for Garage nodes, which the API server's default would hide.
 	setsReplicas bool
+	// fields has the path of each of the Changes.
+	fields []string
 	// stored is the object before the change, or nil if it is new.
 	stored           client.Object
 	isInNewNamespace bool
@@ -73,7 +76,7 @@ type Object struct {
 func (o *Object) fail(err error) {
 	if err != nil {
 		o.err = err
-		o.Steps = preview.Only(preview.Unknown, err.Error())
+		o.Steps = preview.Failure(err)
 	}
 }
 
@@ -241,21 +244,17 @@ func (p Planner) disconnect() {
 }
 
 // predict sets the steps of an object that the API server has accepted.
-func (p Planner) predict(ctx context.Context, object *Object, accepted client.Object) (err error) {
-	// The preview of a cluster tries to create its objects, and looks for others in their way.
-	isCluster := object.Kind == natscluster.KindNatsCluster || object.Kind == v1beta2.KindGarageCluster
-	if !isCluster || !object.isInNewNamespace {
-		object.Steps, err = p.Preview(ctx, accepted)
-	}
-	if err != nil && !denial.MatchString(err.Error()) {
+func (p Planner) predict(ctx context.Context, object *Object, accepted client.Object) error {
+	if err := p.runPreview(ctx, object, accepted); err != nil {
 		return err
-	}
-	if err != nil {
-		object.Steps = preview.Only(preview.Unknown, err.Error())
 	}
 
 	object.Steps = append(object.Steps, p.estimateLoss(ctx, object, accepted)...)
 	p.checkGrants(ctx, object, accepted)
+	accessChanges := p.previewAccess(ctx, object, accepted)
+	if accessChanges.Has(preview.Lose) {
+		object.Steps = append(object.Steps, p.previewRevocations(ctx, object.stored)...)
+	}
 	if denied := takeDenials(object); len(denied) > 0 {
 		p.predictFromResources(ctx, object, accepted, denied)
 		p.Warn = func(string) {} // the steps already say that checks are missing
@@ -263,18 +262,54 @@ func (p Planner) predict(ctx context.Context, object *Object, accepted client.Ob
 
 	object.Ignored = p.ignoredSettings(ctx, object, accepted)
 	isCaution := func(step preview.Step) bool { return step.Action == preview.Caution }
-	if len(object.Steps) == 0 || (!isCluster && lists.All(object.Steps, isCaution)) {
+	if len(object.Steps) == 0 || (!object.isCluster() && lists.All(object.Steps, isCaution)) {
 		object.Steps = append(defaultSteps(*object), object.Steps...)
 	}
-	object.Steps = append(object.Steps, p.previewGrowth(ctx, accepted)...)
-	object.Steps = append(object.Steps, p.previewAddresses(ctx, object, accepted)...)
-	object.Steps = append(object.Steps, p.previewConnection(ctx, object, accepted)...)
-	object.Steps = append(object.Steps, p.previewSystemConnection(ctx, accepted)...)
+	object.Steps = slices.Concat(object.Steps, accessChanges,
+		p.previewGrowth(ctx, accepted),
+		p.previewAddresses(ctx, object, accepted),
+		p.previewConnection(ctx, object, accepted),
+		p.previewSystemConnection(ctx, accepted),
+		p.findUnjudged(object, accepted))
 	object.Steps.Note(preview.Info, p.describeIsolation(ctx, accepted))
+	object.Steps.Note(preview.Caution, describeScaler(object.stored, accepted))
 	object.Steps.Note(preview.Caution, cautionOf(accepted))
 	p.commit.taken.add(object, accepted)
 	return nil
 }
+
+// runPreview sets the steps that the object's controller predicts. A missing permission is a step, and not an error.
+func (p Planner) runPreview(ctx context.Context, object *Object, accepted client.Object) error {
+	if object.isCluster() && object.isInNewNamespace {
+		return nil // the preview of a cluster tries to create its objects, and looks for others in their way
+	}
+
+	var rendered []client.Object
+	steps, err := p.Preview(preview.CollectRendered(ctx, &rendered), accepted)
+	switch {
+	case kube.IsDenied(err):
+		object.Steps = preview.Failure(err)
+		return nil
+	case err != nil:
+		return err
+	}
+
+	object.Steps = steps
+	isEdited := object.stored == nil || object.editsSpec() || p.editsNodesOf(ctx, accepted)
+	if isEdited && !steps.Has(preview.Blocked) {
+		p.validateRendered(ctx, object, rendered)
+	}
+	return nil
+}
+
+func (o *Object) isCluster() bool {
+	return o.Kind == natscluster.KindNatsCluster || o.Kind == v1beta2.KindGarageCluster
+}
+
+// editsSpec reports whether the manifest changes the spec of an existing object.
+func (o *Object) editsSpec() bool { return slices.ContainsFunc(o.fields, isInSpec) }
+
+func isInSpec(field string) bool { return strings.HasPrefix(field, "spec.") }
 
 // previewAddresses returns what the edit of an existing object removes for its clients.
 func (p Planner) previewAddresses(ctx context.Context, object *Object, accepted client.Object) preview.Steps {

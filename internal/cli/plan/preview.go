@@ -79,7 +79,7 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		}
 		err = c.Get(ctx, name, cluster)
 		if apierrors.IsNotFound(err) {
-			return preview.Only(preview.Unknown, err.Error()), nil
+			return preview.Failure(err), nil
 		}
 		if err == nil {
 			steps, err = p.previewGarage(ctx, c, cluster, object)
@@ -183,7 +183,7 @@ func (p Planner) previewNATS(
 
 	r, err := p.Session.NATSReconciler(ctx, c, cluster)
 	if err != nil { // no member can be reached
-		return preview.Only(preview.Unknown, err.Error()), nil
+		return preview.Failure(err), nil
 	}
 
 	flags := operator.Flags
@@ -216,7 +216,7 @@ func (p Planner) previewGarage(
 	c.Client = client.NewDryRunClient(c.Client) // this operator has no DryRun flag, and previews by making its writes
 	r, err := p.Session.GarageReconciler(ctx, c, cluster)
 	if err != nil { // no member can be reached
-		return preview.Only(preview.Unknown, err.Error()), nil
+		return preview.Failure(err), nil
 	}
 
 	if err := r.PodDefaults.Parse(operator.Flags[podspec.DefaultsFlag]); err != nil {

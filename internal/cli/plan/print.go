@@ -24,10 +24,10 @@ const (
 var (
 	// severe has the actions that stop or endanger a change, and disruptive those that need attention. Both start with
 	// the worst.
-	severe     = []preview.Action{preview.Discard, preview.Rejected, preview.Blocked, preview.Migrate}
+	severe     = []preview.Action{preview.Discard, preview.Revoke, preview.Rejected, preview.Blocked, preview.Migrate}
 	disruptive = []preview.Action{
-		preview.Unknown, preview.Stop, preview.Replace, preview.Drain, preview.Remove, preview.Restart,
-		preview.Rebalance, preview.Wait, preview.Keep,
+		preview.Unknown, preview.Lose, preview.Stop, preview.Replace, preview.Drain, preview.Remove, preview.Restart,
+		preview.Rebalance, preview.Wait, preview.Keep, preview.Gain,
 	}
 	// remarks have the same meaning for every object that has them.
 	remarks = []preview.Action{preview.Unknown, preview.Caution, preview.Info}

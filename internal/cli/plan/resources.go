@@ -134,7 +134,7 @@ func (p Planner) previewBucket(ctx context.Context, object *garagev1beta1.Garage
 	if err == nil {
 		steps = append(steps, bucket.Preview(ctx, view.session, view.forecast, view.site, object)...)
 	} else if bucket.DependsOnGarage(object) {
-		steps.Note(preview.Unknown, err.Error())
+		steps.Fail(err)
 	}
 	if !steps.Has(preview.Adopt) {
 		return steps, nil
@@ -152,7 +152,7 @@ func (p Planner) previewKey(ctx context.Context, object *garagev1beta1.GarageKey
 	if err == nil {
 		steps = key.Preview(ctx, view.session, view.forecast, view.site, object)
 	} else if key.IsPending(object) {
-		steps.Note(preview.Unknown, err.Error())
+		steps.Fail(err)
 	}
 	return append(steps, key.PreviewRotation(object, time.Now())...)
 }

@@ -97,7 +97,7 @@ func (p Planner) submit(
 		object.Steps = preview.Only(preview.Rejected, hideSecrets(cause, manifest))
 		return nil, nil
 	case apierrors.IsNotFound(err): // the namespace
-		object.Steps = preview.Only(preview.Unknown, err.Error())
+		object.Steps = preview.Failure(err)
 		object.Risks = risksOf(manifest)
 		return nil, nil
 	case err != nil:
@@ -105,7 +105,7 @@ func (p Planner) submit(
 	}
 
 	if !object.isNew {
-		object.Changes = changes(live, manifest)
+		object.fields, object.Changes = changes(live, manifest)
 		object.stored, err = toTyped(live)
 		if err != nil {
 			return nil, err
@@ -173,7 +173,7 @@ func (p Planner) dryRun(ctx context.Context, manifest, live *unstructured.Unstru
 
 // isRejection reports whether validation or admission refused the object, as opposed to RBAC refusing the user.
 func isRejection(err error) bool {
-	isDeniedByAdmission := apierrors.IsForbidden(err) && !strings.Contains(err.Error(), "is forbidden: User ")
+	isDeniedByAdmission := apierrors.IsForbidden(err) && !kube.IsDenied(err)
 	// In a server-side apply, an unknown field or a wrong type has the status 500.
 	isMistyped := err != nil && strings.Contains(err.Error(), "failed to create typed patch object")
 	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsConflict(err) ||

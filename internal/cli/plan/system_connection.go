@@ -100,7 +100,7 @@ func (p Planner) isConnectedByDefault(ctx context.Context, operator *natsauth.Na
 // operatorOf returns the NatsOperator of the system user whose credentials a connection uses.
 func (p Planner) operatorOf(ctx context.Context, connection *natsv1beta1.NatsConnection) (id refs.ID, found bool) {
 	var users natsauth.NatsUserList
-	_ = logins{p.commit}.List(ctx, &users, client.InNamespace(connection.Namespace)) // the planned users remain
+	_ = committed{p.commit}.List(ctx, &users, client.InNamespace(connection.Namespace)) // the planned users remain
 	secret := connection.Spec.Credentials.SecretKeyRef.Name
 	for _, user := range users.Items {
 		if secret == "" || keys.CredentialsOf(&user).Name != secret {

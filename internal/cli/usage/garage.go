@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
@@ -151,7 +152,7 @@ func (g *garageCluster) read(ctx context.Context) {
 	})
 	if err == nil {
 		g.addUndeclared(ctx, buckets, keys, granted)
-	} else if g.selects(g.key.Namespace) || g.rows[g.Session.Namespace] != nil || !catalog.IsDenied(err) {
+	} else if g.selects(g.key.Namespace) || g.rows[g.Session.Namespace] != nil || !kube.IsDenied(err) {
 		g.fail("GarageCluster "+g.key.String(), err)
 	}
 

@@ -110,7 +110,7 @@ func (n *natsReader) queryAll(ctx context.Context) (complete []*natscluster.Nats
 		} else {
 			n.fail("NatsCluster "+client.ObjectKeyFromObject(cluster).String(), err)
 		}
-		if !catalog.IsDenied(err) {
+		if !kube.IsDenied(err) {
 			reached = append(reached, cluster)
 		}
 	}

@@ -109,7 +109,7 @@ func (r reader) selects(namespaces ...string) bool {
 
 // fail records that something could not be queried.
 func (r reader) fail(what string, err error) {
-	if catalog.IsDenied(err) {
+	if kube.IsDenied(err) {
 		r.report.Notes = append(r.report.Notes, catalog.Explain(what, err))
 	} else {
 		r.report.Failures = append(r.report.Failures, catalog.Explain(what, err))

@@ -32,6 +32,15 @@ const (
 	Discard   Action = "Discard"
 )
 
+// Changes of access. CI jobs search for these names, so they must not change.
+const (
+	// Gain and Lose name a client or a namespace, and what the edited spec gives or no longer gives it.
+	Gain Action = "Gain"
+	Lose Action = "Lose"
+	// Revoke names existing resources that stop working, because a grant no longer admits them.
+	Revoke Action = "Revoke"
+)
+
 // Caution is no action of the operator. It names a consequence for clients, or for what the user may do next.
 const Caution Action = "Caution"
 
@@ -57,6 +66,8 @@ type Step struct {
 	Loss loss.Loss `json:"loss,omitempty"`
 	// AtRisk is what an Unknown step could not rule out as a loss.
 	AtRisk loss.Loss `json:"atRisk,omitempty"`
+	// Err is the failure behind an Unknown step, if it has one.
+	Err error `json:"-"`
 }
 
 // Steps is the predicted response to a change.

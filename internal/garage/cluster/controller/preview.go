@@ -74,6 +74,7 @@ func (r *Reconciler) Preview(
 		return steps
 	}
 
+	state.offerRendered(ctx)
 	env := state.env
 	snap := state.snap
 	env.Admin.Port, _ = snap.Plan.Ports()
@@ -92,7 +93,7 @@ func previewSuspension(ctx context.Context, env step.Env, cluster *v1beta2.Garag
 	steps := preview.Only(preview.Wait, "spec.maintenance.suspended is true")
 	nodes, err := observe.Read(ctx, env.Client, env.Backing, cluster)
 	if err != nil {
-		steps.Note(preview.Unknown, err.Error())
+		steps.Fail(err)
 	}
 
 	ephemeral := nodes.NamesWhere(func(node observe.Node) bool {
@@ -137,13 +138,13 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	}
 
 	if err := previewRollout(ctx, &steps, inputs, snap, layoutPlan); err != nil {
-		steps.Note(preview.Unknown, err.Error())
+		steps.Fail(err)
 	}
 	if err := previewDrain(ctx, &steps, inputs, snap, layoutPlan); err != nil {
-		steps.Note(preview.Unknown, err.Error())
+		steps.Fail(err)
 	}
 	if err := previewCycleDrain(ctx, &steps, inputs, snap, layoutPlan); err != nil {
-		steps.Note(preview.Unknown, err.Error())
+		steps.Fail(err)
 	}
 	monitor.Preview(&steps, snap.WithoutLost(), env.Clock.Now())
 	previewHealth(&steps, snap.WithoutLost())
@@ -222,7 +223,7 @@ func dataToMove(
 // fails, the steps or the reporter have the cause. Otherwise the steps concern nodes that the snapshot lacks.
 func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.GarageNode) (preview.Steps, bool) {
 	if err := r.readNodesAndPVCs(ctx); err != nil {
-		return preview.Only(preview.Unknown, err.Error()), false
+		return preview.Failure(err), false
 	}
 	if edited != nil {
 		if node, exists := r.snap.Nodes.Get(edited.Name); exists {

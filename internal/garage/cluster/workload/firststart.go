@@ -302,7 +302,7 @@ func PreviewStarts(ctx context.Context, live client.Reader, nodes ...observe.Nod
 	for _, node := range nodes {
 		shared, err := checkUnsharedIfDown(ctx, live, node)
 		if err != nil {
-			steps.Note(preview.Unknown, err.Error())
+			steps.Fail(err)
 		}
 		steps.Note(preview.Blocked, wait.Describe(shared))
 	}

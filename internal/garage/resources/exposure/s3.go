@@ -29,7 +29,7 @@ func SyncS3(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) [
 		return nil
 	}
 
-	writer := Writer{Applier: env.Applier, Events: env.Events, Owner: cluster, Name: cluster.Name + "-s3"}
+	writer := Writer{Applier: env.Applier, Events: env.Events, Owner: cluster, Name: s3RouteName(cluster)}
 	isSettled := reported != nil && reported.ObservedGeneration == cluster.Generation &&
 		reported.Reason != v1beta2.ReasonExposureFailed
 	var removeErr error
@@ -60,6 +60,8 @@ func SyncS3(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) [
 	return []metav1.Condition{result}
 }
 
+func s3RouteName(cluster *v1beta2.GarageCluster) string { return cluster.Name + "-s3" }
+
 func s3Route(cluster *v1beta2.GarageCluster, plan *render.Plan) Route {
 	return Route{
 		Route:     cluster.Spec.S3Exposure.Route,
@@ -69,12 +71,12 @@ func s3Route(cluster *v1beta2.GarageCluster, plan *render.Plan) Route {
 	}
 }
 
-// RenderS3 returns the route of spec.s3Exposure without its name, or nil if there is none.
+// RenderS3 returns the route of spec.s3Exposure, or nil if there is none.
 func RenderS3(cluster *v1beta2.GarageCluster, plan *render.Plan) *unstructured.Unstructured {
 	if len(cluster.Spec.S3Exposure.Hostnames) == 0 {
 		return nil
 	}
-	return Writer{Owner: cluster}.Render(s3Route(cluster, plan))
+	return Writer{Owner: cluster, Name: s3RouteName(cluster)}.Render(s3Route(cluster, plan))
 }
 
 // RemoveOthers deletes the owner's objects of every kind but the given one, which may be empty.

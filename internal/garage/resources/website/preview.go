@@ -8,9 +8,9 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/garage/resources/exposure"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
 // Preview returns the Problem with which Sync would refuse spec.websiteExposure once the rest of the spec is applied.
@@ -25,11 +25,10 @@ func Preview(ctx context.Context, session *managed.Session, bucket *v1beta1.Gara
 	s.isPreview = true
 	s.bucket.Status.GlobalAlias = cmp.Or(bucket.Spec.GlobalAlias, bucket.Name)
 	s.bucket.Status.WebsiteEnabled = new(mayBecomeWebsite(bucket))
-	if err := cmp.Or(s.checkWebsite(), s.checkBackend()); err != nil {
-		return err
+	route, err := s.planRoute(ctx)
+	if err == nil {
+		preview.Rendered(ctx, s.writer.Render(route))
 	}
-
-	_, err := s.addHosts(ctx, exposure.Route{})
 	return err
 }
 

@@ -181,7 +181,6 @@ func (s *site) removeRecorded(ctx context.Context, keep string) error {
 
 // plan returns the route with the permitted hostnames, and a Problem if anything was refused.
 func (s *site) plan(ctx context.Context) (route exposure.Route, err error) {
-	spec := s.bucket.Spec.WebsiteExposure
 	if err := s.Authorize(ctx, v1beta2.KindGarageCluster, s.bucket.Spec.ClusterRef); err != nil {
 		return route, err
 	}
@@ -194,7 +193,12 @@ func (s *site) plan(ctx context.Context) (route exposure.Route, err error) {
 	if err != nil || !wasObserved {
 		return route, errUndecided
 	}
+	return s.planRoute(ctx)
+}
 
+// planRoute is plan once the site has its target.
+func (s *site) planRoute(ctx context.Context) (route exposure.Route, err error) {
+	spec := s.bucket.Spec.WebsiteExposure
 	front := s.target.Front()
 	listeners, err := render.Listeners(front)
 	if err != nil {

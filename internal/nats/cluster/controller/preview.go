@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
@@ -19,6 +20,13 @@ func (r *Reconciler) Preview(ctx context.Context, cluster *v1beta1.NatsCluster) 
 
 	out := state.run(ctx)
 	out = state.explain(out)
+	if rendered := state.rendered; rendered != nil {
+		preview.Rendered(ctx, slices.Concat(rendered.Shared, rendered.Optional)...)
+		for _, server := range rendered.Servers[:min(len(rendered.Servers), 1)] { // all have the same template
+			preview.Rendered(ctx, server.StatefulSet)
+		}
+	}
+
 	steps := status.Preview(state.report, out.Kind() == outcome.KindFailed)
 	if !cluster.Spec.Maintenance.IsSuspended() {
 		steps.Gates(autorecovery.CheckInstalled(cluster.Spec.AutomaticRecovery.AutomaticRecoverySpec, r.AutomaticRecovery))

@@ -79,7 +79,7 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) outc
 func Preview(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (steps preview.Steps) {
 	in, err := read(ctx, env, cluster)
 	if err != nil {
-		return preview.Only(preview.Unknown, err.Error())
+		return preview.Failure(err)
 	}
 
 	plan := Decide(in)

@@ -4,6 +4,7 @@ package preflight
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 	"slices"
 	"time"
@@ -68,7 +69,7 @@ func (c Checker) Preview(ctx context.Context, object client.Object) (preview.Ste
 func (c Checker) withoutUnusedRoles(ctx context.Context, account refs.ID, step preview.Step) (steps preview.Steps) {
 	var users v1beta1.NatsUserList
 	if err := c.Planned.List(ctx, &users, client.UnsafeDisableDeepCopy); err != nil {
-		steps.Note(preview.Unknown, "The users of a removed role lose their credentials, if it has any: "+err.Error())
+		steps.Fail(fmt.Errorf("the users of a removed role lose their credentials, if it has any: %w", err))
 		_ = c.Planned.List(ctx, &users, client.InNamespace(account.Namespace)) // a team can still list its own
 	}
 

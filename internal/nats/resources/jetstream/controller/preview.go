@@ -120,7 +120,7 @@ func (s *session) describeFailure(ctx context.Context, err error) preview.Steps 
 		"", v1beta1.ReasonStreamNotFound, v1beta1.ReasonStreamNotReady, v1beta1.ReasonConnectionNotFound,
 		v1beta1.ReasonConnectionFailed,
 	}, reason):
-		return preview.Only(preview.Unknown, message)
+		return preview.Failure(err)
 	}
 
 	if dependsOnServers {
