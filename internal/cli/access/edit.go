@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -38,12 +39,12 @@ func (e Edit) Preview(ctx context.Context) (steps preview.Steps) {
 		if e.IsBlocked && after[name] != nil { // a login keeps its account and its password while the edit waits
 			after[name].login = before[name].login
 		}
-		if lost := before[name].beyond(after[name]); lost != "" && !isOpen {
+		if lost := before[name].beyond(after.including(name)); lost != "" && !isOpen {
 			steps.Add(preview.Lose, "can no longer "+lost, name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(after)) {
-		if gained := after[name].beyond(before[name]); gained != "" {
+		if gained := after[name].beyond(before.including(name)); gained != "" {
 			steps.Add(preview.Gain, "can "+gained, name)
 		}
 	}
@@ -98,6 +99,15 @@ func (all parties) get(name string) *party {
 	return all[name]
 }
 
+// including returns a party, which may be new, with the rights that every account has added to its own.
+func (all parties) including(name string) party {
+	own := ptr.Deref(all[name], party{})
+	if public := all[everyAccount]; public != nil {
+		own.rights = slices.Concat(own.rights, public.rights)
+	}
+	return own
+}
+
 // A party has what one spec allows it.
 type party struct {
 	rights []right
@@ -120,8 +130,8 @@ func (p *party) has(wanted right) bool {
 	})
 }
 
-// beyond describes what the party may do and the other may not, or returns "". other may be nil.
-func (p *party) beyond(other *party) string {
+// beyond describes what the party may do and the other may not, or returns "".
+func (p *party) beyond(other party) string {
 	var clauses []string
 	add := func(verb, object string) {
 		if object != "" {
@@ -129,8 +139,8 @@ func (p *party) beyond(other *party) string {
 		}
 	}
 
-	if other == nil {
-		other = &party{protocols: p.protocols} // the login implies them
+	if len(other.protocols) == 0 { // the party is added or removed as a whole
+		other.protocols = p.protocols
 	}
 	if p.login != other.login {
 		add("log in", p.login)

@@ -13,6 +13,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 )
 
+// bucketScheme precedes the name of a bucket in the host of an address.
+const bucketScheme = "s3://"
+
 // An address is one way for clients to reach a listener.
 type address struct {
 	// listener identifies what answers. Only another address of the same listener can be a successor.
@@ -54,15 +57,20 @@ func (f filter) lostBy(next filter) []string {
 	return lost
 }
 
-// describeNarrowing describes the clients that package reach has found to be lost, if any.
-func describeNarrowing(lost []string) []string {
-	switch {
-	case slices.Contains(lost, reach.Others):
-		return []string{"will admit only the clients that the spec lists"}
-	case len(lost) > 0:
-		return []string{"the list of admitted clients will lose " + strings.Join(lost, ", ")}
+// describeNarrowing describes the clients that package reach has found to be lost.
+func describeNarrowing(lost []string) string {
+	if slices.Contains(lost, reach.Others) {
+		return "will admit only the clients that the spec lists"
 	}
-	return nil
+	return "the list of admitted clients will lose " + strings.Join(lost, ", ")
+}
+
+// describeWidening is describeNarrowing for the opposite direction.
+func describeWidening(gained []string) string {
+	if slices.Contains(gained, reach.Others) {
+		return "will admit every client"
+	}
+	return "will admit more clients: " + strings.Join(gained, ", ")
 }
 
 // String returns the address as the user sees it.
@@ -88,19 +96,47 @@ func covers(name, host string) bool {
 	return strings.EqualFold(name, host) || strings.EqualFold(name, "*."+domain)
 }
 
-// compare returns a Caution for each address that stops working, for all of its clients or for some.
+// compare returns a Caution for each address that stops working or changes, and the clients that lose or gain access.
 func compare(before, after []address) (steps preview.Steps) {
 	for _, old := range before {
 		kept, isKept := lists.Lookup(after, old.isServedBy)
 		if !isKept {
-			steps.Add(preview.Caution, describeEnd(old, before, after), old.String())
+			action := preview.Caution
+			if strings.HasPrefix(old.host, bucketScheme) { // a team's CI must notice that
+				action = preview.Lose
+			}
+			steps.Add(action, describeEnd(old, before, after), old.String())
 			continue
 		}
 		for _, change := range describeChanges(old, kept) {
 			steps.Add(preview.Caution, change, old.String())
 		}
+		for _, lost := range old.admitsBeyond(kept) {
+			steps.Add(preview.Lose, describeNarrowing(lost), old.String())
+		}
+		for _, gained := range kept.admitsBeyond(old) {
+			steps.Add(preview.Gain, describeWidening(gained), old.String())
+		}
+	}
+
+	for _, next := range after {
+		if next.isExternal && !slices.ContainsFunc(before, next.isPublishedBy) {
+			steps.Add(preview.Gain, "will be reachable from outside Kubernetes", next.String())
+		}
 	}
 	return steps
+}
+
+// isPublishedBy reports whether the other address makes the same listener reachable from outside in the same way.
+func (a address) isPublishedBy(other address) bool {
+	needsBalancer := a.balancer != "" && other.balancer == ""
+	return other.isExternal && other.listener == a.listener && !needsBalancer
+}
+
+// admitsBeyond returns the clients that the address admits and the other does not, for each filter that differs.
+func (a address) admitsBeyond(other address) [][]string {
+	_, ranges := reach.Ranges(a.ranges, other.ranges)
+	return lists.Filter([][]string{a.policy.lostBy(other.policy), ranges}, func(all []string) bool { return len(all) > 0 })
 }
 
 // describeEnd reports that an address stops working, and names the most similar one that remains.
@@ -157,6 +193,5 @@ func describeChanges(old, next address) (changes []string) {
 	if old.balancer != next.balancer {
 		changes = append(changes, "can change with the annotations or the requested IP, depending on the provider")
 	}
-	_, lostRanges := reach.Ranges(old.ranges, next.ranges)
-	return slices.Concat(changes, describeNarrowing(old.policy.lostBy(next.policy)), describeNarrowing(lostRanges))
+	return changes
 }

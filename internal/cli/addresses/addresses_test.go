@@ -249,7 +249,9 @@ func TestPreviewNamesWhatClientsLose(t *testing.T) {
 
 		var got []string
 		for _, step := range must.Get(edit.Preview(t.Context())) {
-			got = append(got, strings.Join(step.Targets, ", ")+": "+step.Reason)
+			if step.Action != preview.Gain {
+				got = append(got, strings.Join(step.Targets, ", ")+": "+step.Reason)
+			}
 		}
 
 		if diff := cmp.Diff(c.want, got); diff != "" {
@@ -257,6 +259,43 @@ func TestPreviewNamesWhatClientsLose(t *testing.T) {
 		}
 		if steps := must.Get(unchanged.Preview(t.Context())); len(steps) > 0 {
 			t.Errorf("%s: steps without the edit = %v, want none", name, steps)
+		}
+	}
+}
+
+func TestPreviewNamesWhoGainsAccess(t *testing.T) {
+	const balancer = "service: {type: LoadBalancer, loadBalancerSourceRanges: [%s]}"
+	for name, c := range map[string]struct{ before, after, want string }{
+		"a node port":         {after: "service: {type: NodePort}", want: "will be reachable from outside Kubernetes"},
+		"no more peers":       {before: "clientsFrom: [{podSelector: {}}]", want: "will admit every client"},
+		"no more balancer":    {before: fmt.Sprintf(balancer, ""), after: "service: {type: NodePort}"},
+		"a part of the range": {before: fmt.Sprintf(balancer, "10.0.0.0/8"), after: fmt.Sprintf(balancer, "10.1.0.0/16")},
+		"no more ranges": {
+			before: fmt.Sprintf(balancer, "10.0.0.0/8"),
+			after:  fmt.Sprintf(balancer, ""),
+			want:   "will admit every client",
+		},
+		"a wider range": {
+			before: fmt.Sprintf(balancer, "10.1.0.0/16"),
+			after:  fmt.Sprintf(balancer, "10.0.0.0/8"),
+			want:   "will admit more clients: 10.0.0.0/8",
+		},
+	} {
+		edit := Edit{
+			Live:   fake.NewClientBuilder().WithScheme(kube.Scheme).Build(),
+			Before: decode(t, &natscluster.NatsCluster{}, "q", "spec: {"+c.before+"}"),
+			After:  decode(t, &natscluster.NatsCluster{}, "q", "spec: {"+c.after+"}"),
+		}
+
+		var got string
+		for _, step := range must.Get(edit.Preview(t.Context())) {
+			if step.Action == preview.Gain {
+				got += step.Reason
+			}
+		}
+
+		if got != c.want {
+			t.Errorf("%s: gain = %q, want %q", name, got, c.want)
 		}
 	}
 }

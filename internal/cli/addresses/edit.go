@@ -41,7 +41,7 @@ type Edit struct {
 	Input []*unstructured.Unstructured
 }
 
-// Preview returns a Caution for everything that the edit removes. It returns none for a kind without addresses.
+// Preview returns the addresses that the edit removes, restricts or opens. It returns none for a kind without addresses.
 func (e Edit) Preview(ctx context.Context) (preview.Steps, error) {
 	before, err := e.surfaceOf(ctx, e.Before, nil)
 	if err != nil {
@@ -178,10 +178,10 @@ func (e Edit) ofBucket(ctx context.Context, bucket *garagev1beta1.GarageBucket) 
 	if bucket == stored {
 		alias = stored.Status.GlobalAlias // a rename can be blocked
 	}
-	s.addName(garagerender.PortS3, "s3://"+alias)
+	s.addName(garagerender.PortS3, bucketScheme+alias)
 	for _, local := range bucket.Spec.LocalAliases {
 		via := "GarageKey " + local.KeyRef
-		s.addresses = append(s.addresses, address{listener: via, host: "s3://" + local.Alias, via: via})
+		s.addresses = append(s.addresses, address{listener: via, host: bucketScheme + local.Alias, via: via})
 	}
 
 	isWebsite := stored.Spec.Website == nil && ptr.Deref(stored.Status.WebsiteEnabled, false) // enabled through S3

@@ -52,6 +52,8 @@ type Operator struct {
 	Available bool `json:"available"`
 	// Replicas is the desired number of Pods.
 	Replicas int32 `json:"-"`
+	// Args is its command line, which the program's own NewProgram can parse.
+	Args []string `json:"-"`
 	// Flags are its command-line flags, without dashes. A flag without a value is "true".
 	Flags map[string]string `json:"-"`
 }
@@ -77,10 +79,11 @@ func (s *Session) Operators(ctx context.Context) ([]Operator, error) {
 			Version:   d.Labels["app.kubernetes.io/version"],
 			Available: d.Status.AvailableReplicas > 0,
 			Replicas:  ptr.Deref(d.Spec.Replicas, 1),
+			Args:      podspec.Container(d.Spec.Template.Spec.Containers, controllerContainer).Args,
 			Flags:     map[string]string{},
 		}
 
-		for _, arg := range podspec.Container(d.Spec.Template.Spec.Containers, controllerContainer).Args {
+		for _, arg := range operator.Args {
 			name, value, hasValue := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 			if !hasValue {
 				value = "true"
@@ -107,10 +110,16 @@ func (s *Session) OwnerID(ctx context.Context, name, namespace string) owner.ID 
 
 var discardEvents = events.Recorder{Events: &clientevents.FakeRecorder{}}
 
-// NATSReconciler returns the cluster controller, wired to c and to port forwarding.
+// NATSReconciler returns a cluster controller without settings, wired as by WireNATS.
 func (s *Session) NATSReconciler(
 	ctx context.Context, c *DryRun, cluster client.Object,
 ) (*natscontroller.Reconciler, error) {
+	r := &natscontroller.Reconciler{}
+	return r, s.WireNATS(ctx, r, c, cluster)
+}
+
+// WireNATS connects a cluster controller to c and to port forwarding.
+func (s *Session) WireNATS(ctx context.Context, r *natscontroller.Reconciler, c *DryRun, cluster client.Object) error {
 	dialer := s.Dialer(cluster.GetNamespace())
 	pool := &sysapi.Pool{
 		Clock: clock.RealClock{},
@@ -120,35 +129,30 @@ func (s *Session) NATSReconciler(
 		},
 	}
 
-	reconciler := &natscontroller.Reconciler{
-		Client:  c,
-		Live:    c,
-		Events:  discardEvents,
-		Clock:   clock.RealClock{},
-		System:  observe.Pooled(pool),
-		Monitor: monitorapi.Client{HTTP: &http.Client{Transport: dialer.Transport()}},
-		OwnerID: s.OwnerID(ctx, natscontroller.Owner, cluster.GetNamespace()),
-
-		ScrubTransport: dialer.Transport(),
-	}
-	return reconciler, dialer.Prepare(ctx, natscluster.LabelCluster, cluster.GetName())
+	r.Client = c
+	r.Live = c
+	r.Events = discardEvents
+	r.Clock = clock.RealClock{}
+	r.System = observe.Pooled(pool)
+	r.Monitor = monitorapi.Client{HTTP: &http.Client{Transport: dialer.Transport()}}
+	r.ScrubTransport = dialer.Transport()
+	r.OwnerID = s.OwnerID(ctx, natscontroller.Owner, cluster.GetNamespace())
+	r.RecoveryStart = nil // the plugin's start delays no recovery
+	return dialer.Prepare(ctx, natscluster.LabelCluster, cluster.GetName())
 }
 
-// GarageReconciler returns the Garage operator, wired to c and to port forwarding.
-func (s *Session) GarageReconciler(
-	ctx context.Context, c *DryRun, cluster client.Object,
-) (*garagecontroller.Reconciler, error) {
+// WireGarage connects the Garage operator to c and to port forwarding.
+func (s *Session) WireGarage(
+	ctx context.Context, r *garagecontroller.Reconciler, c *DryRun, cluster client.Object,
+) error {
 	dialer := s.Dialer(cluster.GetNamespace())
-	reconciler := &garagecontroller.Reconciler{
-		Client:    c,
-		Live:      c,
-		Events:    discardEvents,
-		Clock:     clock.RealClock{},
-		Transport: dialer.Transport(),
-		Pools:     s.Clientset.Discovery(),
-		OwnerID:   s.OwnerID(ctx, garagecontroller.Owner, cluster.GetNamespace()),
-	}
-	return reconciler, dialer.Prepare(ctx, v1beta2.LabelCluster, cluster.GetName())
+	r.Client = c
+	r.Live = c
+	r.Events = discardEvents
+	r.Transport = dialer.Transport()
+	r.OwnerID = s.OwnerID(ctx, garagecontroller.Owner, cluster.GetNamespace())
+	r.RecoveryStart = nil // the plugin's start delays no recovery
+	return dialer.Prepare(ctx, v1beta2.LabelCluster, cluster.GetName())
 }
 
 // GarageAdmin returns the Admin API that the operator uses for the buckets and keys of a GarageCluster.

@@ -24,14 +24,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/backups"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	garageoperator "github.com/holdfast-dev/holdfast/internal/garage/operator"
 	"github.com/holdfast-dev/holdfast/internal/garage/operator/conversion"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/key"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
-	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
 // toTyped converts a manifest to its Go type, and a v1beta1 GarageCluster to the stored version.
@@ -173,6 +172,12 @@ func (p Planner) operator(ctx context.Context, name, namespace string) (kube.Ope
 	return operator, nil
 }
 
+// unknownSettings returns the step for an operator whose command line this version of the plugin cannot parse.
+func unknownSettings(operator kube.Operator, err error) preview.Steps {
+	return preview.Failure(fmt.Errorf("cannot read the settings of %s: %w. Use version %s of the plugin",
+		operator.Name, err, operator.Version))
+}
+
 func (p Planner) previewNATS(
 	ctx context.Context, c *kube.DryRun, cluster *natscluster.NatsCluster,
 ) (preview.Steps, error) {
@@ -181,26 +186,15 @@ func (p Planner) previewNATS(
 		return nil, err
 	}
 
-	r, err := p.Session.NATSReconciler(ctx, c, cluster)
-	if err != nil { // no member can be reached
-		return preview.Failure(err), nil
+	program, err := natscontroller.NewProgram(operator.Args)
+	if err != nil {
+		return unknownSettings(operator, err), nil
 	}
 
-	flags := operator.Flags
-	if err := r.PodDefaults.Parse(flags[podspec.DefaultsFlag]); err != nil {
-		return nil, err
-	}
-
+	r := program.Clusters
 	r.Namespace = operator.Namespace
-	r.AllowGatewayWithoutTLS = flags["allow-gateway-without-tls"] == "true"
-	r.AutomaticRecovery = flags["automatic-recovery"] == "true"
-	r.StoreCheckImage = flags["store-check-image"]
-	r.Mesh = render.Mesh(flags["service-mesh"])
-	r.ScrubImage = flags["scrub-image"]
-	r.Exporter = render.ExporterDefaults{
-		Repository: flags["exporter-repository"],
-		Tag:        flags["exporter-tag"],
-		Digest:     flags["exporter-digest"],
+	if err := p.Session.WireNATS(ctx, r, c, cluster); err != nil { // no member can be reached
+		return preview.Failure(err), nil
 	}
 	return r.Preview(ctx, cluster), nil
 }
@@ -213,21 +207,18 @@ func (p Planner) previewGarage(
 		return nil, err
 	}
 
-	c.Client = client.NewDryRunClient(c.Client) // this operator has no DryRun flag, and previews by making its writes
-	r, err := p.Session.GarageReconciler(ctx, c, cluster)
-	if err != nil { // no member can be reached
+	program, err := garageoperator.NewProgram(operator.Args)
+	if err != nil {
+		return unknownSettings(operator, err), nil
+	}
+
+	r := program.Clusters
+	if program.HasPools {
+		r.Pools = p.Session.Clientset.Discovery()
+	}
+	c.Client = client.NewDryRunClient(c.Client)                      // this operator has no DryRun flag, and previews by making its writes
+	if err := p.Session.WireGarage(ctx, r, c, cluster); err != nil { // no member can be reached
 		return preview.Failure(err), nil
-	}
-
-	if err := r.PodDefaults.Parse(operator.Flags[podspec.DefaultsFlag]); err != nil {
-		return nil, err
-	}
-
-	r.DefaultImage = operator.Flags["default-garage-image"]
-	r.AutomaticRecovery = operator.Flags["automatic-recovery"] == "true"
-	r.ScanImage = operator.Flags["operator-image"]
-	if operator.Flags["node-local-pools"] != "true" {
-		r.Pools = nil
 	}
 
 	guard := p.guardEndpoints(ctx, cluster, r.Transport)

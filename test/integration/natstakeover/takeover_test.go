@@ -3,7 +3,10 @@
 package natstakeover
 
 import (
+	"encoding/json"
 	"errors"
+	"net"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestTakeoverResumesAtEachWrite(t *testing.T) {
@@ -229,4 +233,32 @@ func TestEveryBlockerIsNamedAndNothingChanges(t *testing.T) {
 	}
 
 	f.expectState(before)
+}
+
+// KEDA's scaler asks each address that a server announces for its name, to find the leader of a consumer.
+func TestScalerFindsEveryServerAfterTheTakeover(t *testing.T) {
+	tier.FullOnly(t)
+	f := install(t, 3)
+	describe := func(host string) (varz struct {
+		Name string   `json:"server_name"`
+		URLs []string `json:"connect_urls"`
+	}) {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+host+":8222/varz", nil)
+		f.Must(err)
+		response, err := http.DefaultClient.Do(request)
+		f.Must(err)
+		defer func() { _ = response.Body.Close() }()
+		f.Must(json.NewDecoder(response.Body).Decode(&varz))
+		return varz
+	}
+
+	f.run(f.plan(nil).Steps)
+
+	f.Eventually(func() (names []string) {
+		for _, url := range describe(f.kubelet.Addr(name + "-2-0")).URLs {
+			host, _, _ := net.SplitHostPort(url)
+			names = append(names, describe(host).Name)
+		}
+		return names
+	}).Should(gomega.ConsistOf(name+"-0", name+"-1", name+"-2"))
 }

@@ -121,6 +121,7 @@ func TestTeamPlansWithTheEditRoles(t *testing.T) {
 	f.Expect(f.expect("plan -f "+f.file(withSpec(orders, "duplicates: 1m")), cli.ExitUnknown, "Update").stdout).
 		NotTo(gomega.MatchRegexp("Discard|AtRisk"))
 
+	f.expect("plan -f "+f.file(strings.Replace(orders, "counted", "renamed", 1)), 0, "Update")
 	f.expect("plan -f "+f.file(manifest("NatsCluster", "own", "version: 2.15.4, replicas: 3")), cli.ExitUnknown,
 		"Create own", "needs permission to list deployments in all namespaces")
 }
@@ -161,6 +162,21 @@ func TestPlanNamesThePermissionThatKeepsItFromTheServers(t *testing.T) {
 	}
 }
 
+func TestPlanOfATeamsScheduleNamesTheTeamsMissingPermission(t *testing.T) {
+	f := newFixture(t)
+	f.become(&rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace}, Rules: []rbacv1.PolicyRule{
+		{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"list"}},
+		{APIGroups: []string{"backup.holdfast.dev"}, Resources: []string{"*"}, Verbs: []string{"get", "create", "patch"}},
+	}})
+	schedule := manifest("HoldfastBackupSchedule", "daily", `schedule: "0 2 * * *",
+		destination: {persistentVolumeClaim: {claimName: backups}},
+		sources: {garage: [{clusterRef: {name: garage, namespace: platform}}]}`)
+
+	r := f.expect("plan -f "+f.file(schedule), cli.ExitUnknown, "list garagereferencegrants in namespace platform")
+
+	f.Expect(r.String()).NotTo(gomega.ContainSubstring("watchNamespaces"))
+}
+
 func TestDocumentedCIJobRunsWithItsRole(t *testing.T) {
 	f := newFixture(t)
 	orders := f.startOrders()
@@ -193,6 +209,9 @@ func TestDocumentedCIJobRunsWithItsRole(t *testing.T) {
 	f.Expect(job(withSpec(orders, "maxMsgs: 10"))).To(exitWith(cli.ExitLoss))
 	f.Expect(job(withSpec(orders, "maxAge: 1h"))).To(exitWith(1, "maxAge may delete data", "AtRisk"))
 	f.Expect(job(withSpec(orders, "duplicates: 1m"))).To(exitWith(cli.ExitUnknown, "Update"))
+	f.Expect(job(strings.Replace(orders, "counted", "renamed", 1))).To(exitWith(0, "Update"))
+	f.Expect(job(manifest("GarageBucket", "site", "clusterRef: {name: garage}, website: {enabled: true}"))).
+		To(exitWith(1, "becomes public"))
 	f.Expect(job(withSpec(orders, "maxMessages: 10"))).To(exitWith(cli.ExitNo, "Rejected"))
 	f.Expect(job(orders + manifest("GarageBucket", "data", "clusterRef: {name: garage}"))).
 		To(exitWith(cli.ExitUnknown, fmt.Sprintf("GarageBucket %s/data Create", f.Namespace)))
