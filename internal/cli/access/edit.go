@@ -28,6 +28,8 @@ type Edit struct {
 	Stored, Planned client.Reader
 	// IsBlocked is true if the operator would not apply the edit.
 	IsBlocked bool
+	// IsAdopted is true if the resource starts to manage something that exists.
+	IsAdopted bool
 }
 
 // Preview returns a Lose and a Gain step for each party whose access the specs declare differently. It needs no server.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	garagebucket "github.com/holdfast-dev/holdfast/internal/garage/resources/bucket"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
@@ -111,7 +112,7 @@ func (p *party) inherit(from *party, bucket string) {
 // compareWebsites reports that a bucket becomes public, or stops being so.
 func (e Edit) compareWebsites() (steps preview.Steps) {
 	after, isBucket := e.After.(*v1beta1.GarageBucket)
-	if !isBucket {
+	if !isBucket || e.IsAdopted { // the preview of an adoption knows whether the bucket is public already
 		return nil
 	}
 	before, isStored := e.Before.(*v1beta1.GarageBucket)
@@ -129,7 +130,7 @@ func (e Edit) compareWebsites() (steps preview.Steps) {
 	title := bucketTitle(client.ObjectKeyFromObject(after))
 	switch {
 	case isPublic && !wasPublic:
-		steps.Add(preview.Gain, title+" becomes public, because its website serves every object without a key", anyone)
+		steps = append(steps, garagebucket.BecomesPublic(after))
 	case wasPublic && !isPublic:
 		steps.Add(preview.Lose, "can no longer read "+title+" through its website", anyone)
 	}

@@ -141,6 +141,14 @@ func (s *Session) WireNATS(ctx context.Context, r *natscontroller.Reconciler, c 
 	return dialer.Prepare(ctx, natscluster.LabelCluster, cluster.GetName())
 }
 
+// GarageReconciler returns a Garage operator with node-local pools and no other settings, wired as by WireGarage.
+func (s *Session) GarageReconciler(
+	ctx context.Context, c *DryRun, cluster client.Object,
+) (*garagecontroller.Reconciler, error) {
+	r := &garagecontroller.Reconciler{Clock: clock.RealClock{}, Pools: s.Clientset.Discovery()}
+	return r, s.WireGarage(ctx, r, c, cluster)
+}
+
 // WireGarage connects the Garage operator to c and to port forwarding.
 func (s *Session) WireGarage(
 	ctx context.Context, r *garagecontroller.Reconciler, c *DryRun, cluster client.Object,

@@ -26,6 +26,7 @@ func (p Planner) previewAccess(ctx context.Context, object *Object, accepted cli
 		Stored:    p.Session,
 		Planned:   committed{p.commit},
 		IsBlocked: object.Steps.Has(preview.Blocked),
+		IsAdopted: object.Steps.Has(preview.Adopt),
 	}.Preview(ctx))
 }
 

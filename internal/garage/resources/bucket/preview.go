@@ -55,6 +55,16 @@ func Preview(
 	return append(steps, p.previewKeys(ctx)...)
 }
 
+// BecomesPublic returns the step for a GarageBucket whose website is about to be enabled.
+func BecomesPublic(bucket *v1beta1.GarageBucket) preview.Step {
+	return preview.Step{
+		Action:  preview.Gain,
+		Targets: []string{"anyone"},
+		Reason: "GarageBucket " + client.ObjectKeyFromObject(bucket).String() +
+			" becomes public, because its website serves every object without a key",
+	}
+}
+
 // DependsOnGarage reports whether the effect of applying a GarageBucket depends on what Garage has.
 func DependsOnGarage(bucket *v1beta1.GarageBucket) bool {
 	isEdited := bucket.Generation != ptr.Deref(bucket.Status.ObservedGeneration, 0)
@@ -80,6 +90,9 @@ func (p *previewer) previewInGarage(ctx context.Context, site owner.Site) (steps
 		steps, err = p.previewAdoption(ctx)
 		if err != nil {
 			return nil, err
+		}
+		if websiteOf(p.bucket.Spec.Website).Enabled && !p.observed.Website.Enabled {
+			steps = append(steps, BecomesPublic(p.bucket))
 		}
 	}
 	steps = append(steps, p.previewSettings()...)
