@@ -20,6 +20,7 @@ var parts = map[string][]string{
 var upwardImports = map[string][]string{
 	"internal/garage/cluster":         {"resources/exposure"},
 	"internal/garage/clients/connect": {"cluster/observe", "cluster/render"},
+	"internal/nats/clients/connect":   {"resources/auth/keys"},
 	"internal/nats/cluster":           {"resources/auth/claims"},
 }
 

@@ -85,15 +85,19 @@ func TestEditNamesWhoGainsAndWhoLosesAccess(t *testing.T) {
 			},
 		},
 		"a narrower subject": {
-			kind: "NatsUser", before: `permissions: {publish: {allow: ["a.>"]}}`, after: "permissions: {publish: {allow: [a.b]}}",
-			want: []string{"Lose NatsUser x/a: can no longer publish to a.> except a.b"},
+			kind:   "NatsUser",
+			before: `permissions: {publish: {allow: ["a.>"]}}`,
+			after:  "permissions: {publish: {allow: [a.b]}}",
+			want:   []string{"Lose NatsUser x/a: can no longer publish to a.> except a.b"},
 		},
 		"a dropped denial": {
 			kind: "NatsUser", before: `permissions: {subscribe: {deny: ["secret.>"]}}`,
 			want: []string{"Gain NatsUser x/a: can subscribe to secret.>"},
 		},
 		"the same subjects in another order": {
-			kind: "NatsUser", before: "permissions: {publish: {allow: [a, b]}}", after: "permissions: {publish: {allow: [b, a]}}",
+			kind:   "NatsUser",
+			before: "permissions: {publish: {allow: [a, b]}}",
+			after:  "permissions: {publish: {allow: [b, a]}}",
 		},
 		"fewer connection types": {
 			kind: "NatsUser", before: "connectionTypes: [STANDARD, WEBSOCKET]", after: "connectionTypes: [STANDARD]",

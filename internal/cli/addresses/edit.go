@@ -41,7 +41,7 @@ type Edit struct {
 	Input []*unstructured.Unstructured
 }
 
-// Preview returns the addresses that the edit removes, restricts or opens. It returns none for a kind without addresses.
+// Preview returns the addresses that the edit removes, restricts or opens. Not every kind has addresses.
 func (e Edit) Preview(ctx context.Context) (preview.Steps, error) {
 	before, err := e.surfaceOf(ctx, e.Before, nil)
 	if err != nil {

@@ -117,7 +117,8 @@ func (b *budget) readAll(
 func (b *budget) readKustomization(directory string) (documents []Document, err error) {
 	options := krusty.MakeDefaultOptions()
 	options.Reorder = krusty.ReorderOptionLegacy
-	built, err := krusty.MakeKustomizer(options).Run(limitedFiles{FileSystem: filesys.MakeFsOnDisk(), budget: b}, directory)
+	files := limitedFiles{FileSystem: filesys.MakeFsOnDisk(), budget: b}
+	built, err := krusty.MakeKustomizer(options).Run(files, directory)
 	if b.used > maxBytes { // kustomize tries other ways to read the file, and reports those
 		return nil, fmt.Errorf("reading %s: %w", directory, errTooLarge)
 	}

@@ -19,11 +19,11 @@ func MissingPermission(err error) string {
 		return ""
 	}
 
-	verb, resource, namespace := match[1], match[2], match[3]
-	if namespace == "" {
-		return verb + " " + resource + " in all namespaces"
+	scope := "in all namespaces"
+	if namespace := match[3]; namespace != "" {
+		scope = "in namespace " + namespace
 	}
-	return verb + " " + resource + " in namespace " + namespace
+	return match[1] + " " + match[2] + " " + scope
 }
 
 // IsDenied reports whether RBAC has refused a request, as opposed to admission.
