@@ -37,7 +37,7 @@ func (p Planner) findUnjudged(object *Object, accepted client.Object) (steps pre
 	})
 	if len(unjudged) > 0 {
 		steps.Note(preview.Unknown, "The effect of changing "+msgfmt.Names(unjudged)+" is not predicted. After you "+
-			"apply it, check kubectl holdfast status.")
+			"apply it, check the status.")
 	}
 	return steps
 }
