@@ -42,7 +42,7 @@ const (
 const maxSize = 262144
 
 // maxGarageClusterSize leaves room for v1beta1, which the chart adds in place of some descriptions.
-const maxGarageClusterSize = 222_000
+const maxGarageClusterSize = 225_000
 
 const poolPath = ".spec.storage.nodeLocalPools[]"
 

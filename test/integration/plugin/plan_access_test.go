@@ -11,6 +11,7 @@ import (
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -140,6 +141,9 @@ func TestAnyoneHasAccessUntilEveryServerHasTheLogins(t *testing.T) {
 	f.expect(f.planOf(closed), 0, "Lose anyone: can no longer use every subject", "Gain static user app")
 	f.Must(f.apply(closed))
 
+	// The controller cannot resolve a Service here, so the connection gets that address only for the plugin.
+	f.Patch(f.Object("NatsConnection", "demo"), `{"spec": {"servers": ["nats://demo.`+f.Namespace+`.svc:4222"]}}`)
+
 	f.ok(f.jetStream().Stream(t.Context(), "orders"))
 	f.Expect(f.run("status natsstream/orders").String()).
 		To(gomega.MatchRegexp("client anyone .* through demo-0, until every server has the logins"))
@@ -149,7 +153,8 @@ func TestAdviceNamesTheLimitOfAStaticAccount(t *testing.T) {
 	tier.Exhaustive(t)
 	f := newFixture(t)
 	f.CreateSecret("login", map[string]string{"password": "secret"})
-	f.startNATS(1, `, staticAuth: {accounts: [{name: shop, jetstream: {maxFileStore: 1Mi},
+	// The controller connects to a Pod IP here, and only clustered servers report the name of their NatsCluster.
+	f.startNATS(3, `, staticAuth: {accounts: [{name: shop, jetstream: {maxFileStore: 1Mi},
 		users: [{name: app, passwordSecretRef: {name: login, key: password}}]}]}`)
 	f.runJetStreamController()
 	f.Create("NatsConnection", "shop", "servers: ["+(&natsTeams{fixture: f}).url()+"]",
@@ -157,7 +162,7 @@ func TestAdviceNamesTheLimitOfAStaticAccount(t *testing.T) {
 
 	f.Create("NatsStream", "orders", "connectionRef: {name: shop}, maxBytes: 10Mi")
 
-	f.Eventually(func() string { return f.Condition("NatsStream", "orders", "Ready").Message }).
+	f.Eventually(func() string { return wait.Message(f.Waits("NatsStream", "orders")) }).WithTimeout(settleTime).
 		Should(gomega.ContainSubstring("limit maxFileStore in the NatsCluster's spec.staticAuth"))
 }
 
