@@ -26,7 +26,7 @@ const secretGrace = time.Minute
 // their logins are restarted.
 var gateGrace = wait.Gate{Name: "SecretReturned", Patience: wait.Brief, Reason: v1beta1.ReasonSecretNotReady}
 
-// awaitsSecret reports whether the present revision stays for now, because the servers would restart for f, which only
+// awaitsSecret reports whether the present revision must stay, because the servers would restart for f, which only
 // lacks logins whose Secrets have just gone missing. It records since when.
 func (r revisions) awaitsSecret(present string, f file, clock clock.PassiveClock) bool {
 	old := r[present]
