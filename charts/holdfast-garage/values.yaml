@@ -46,6 +46,9 @@ policies:
   # the request is accepted and the operator blocks it until it is safe.
   # They also keep the controllers from creating ServiceAccount token Secrets.
   install: true
+  # Let anyone who may delete a namespace delete it with its data volumes, as on a CI cluster. Otherwise the namespace
+  # needs the annotation holdfast.dev/delete-data.
+  allowNamespaceDeletion: false
 
 webhook:
   # Reject invalid initContainers, extraContainers and extraVolumes when they are applied. Without the webhook, or while

@@ -45,6 +45,9 @@ policies:
   # They reject foreground and orphan deletion of a NatsCluster with JetStream, which bypass the check for streams.
   # They also keep the controllers from creating ServiceAccount token Secrets.
   install: true
+  # Let anyone who may delete a namespace delete it with its data volumes, as on a CI cluster. Otherwise the namespace
+  # needs the annotation holdfast.dev/delete-data.
+  allowNamespaceDeletion: false
 
 automaticRecovery:
   # Act on spec.automaticRecovery of NatsClusters. The cluster controller may then patch every PersistentVolume, which it

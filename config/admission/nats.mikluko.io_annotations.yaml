@@ -44,6 +44,7 @@ spec:
         'cluster.nats.mikluko.io/repair-server': {'kinds': 'NatsCluster', 'typo': '/repair|server$'},
         'cluster.nats.mikluko.io/replace-server': {'kinds': 'NatsCluster', 'typo': '/replace|-server$'},
         'holdfast.dev/adopt': {'kinds': '', 'typo': '/ad|pt$'},
+        'holdfast.dev/delete-data': {'kinds': 'Namespace', 'typo': '/delet|-data$'},
         'holdfast.dev/previous-cluster': {'kinds': 'GarageCluster, NatsConnection, HoldfastBackupSchedule', 'typo': '/previous|-cluster$'},
         'holdfast.dev/reclaim': {'kinds': '', 'typo': '/rec|aim$'},
         'holdfast.dev/verify': {'kinds': 'GarageCluster, NatsCluster', 'typo': '/ver|ify$'},
@@ -117,6 +118,7 @@ spec:
         'holdfast.dev/taken-over-from',
         'holdfast.dev/takeover-final',
         'holdfast.dev/unrevoked-credential',
+        'jetstream.nats.mikluko.io/deletion-pending',
         'jetstream.nats.mikluko.io/had-messages',
       ]
   # The annotations that only other operators implement, with the alternative.

@@ -179,8 +179,9 @@ spec:
                     type: integer
                 type: object
               to:
-                description: to lists the objects that they may refer to. Defaults
-                  to every GarageCluster and GarageBucket in this namespace.
+                description: |-
+                  to lists the objects that they may refer to. An admission policy requires it in a new grant. In an older grant,
+                  it defaults to every GarageCluster and GarageBucket in this namespace.
                 items:
                   description: GrantTo selects referenced objects.
                   properties:

@@ -318,6 +318,10 @@ type GarageBucketStatus struct {
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=32
 	BlockedSettings []string `json:"blockedSettings,omitempty"`
+	// neverWritable is true if the operator created the bucket, and has never seen an object in it or a key that may
+	// write to it. This field is internal.
+	// +optional
+	NeverWritable *bool `json:"neverWritable,omitempty"`
 }
 
 // QuotaUsage compares the contents of a bucket with its quotas.

@@ -44,7 +44,8 @@ type GarageReferenceGrantSpec struct {
 	// +kubebuilder:validation:MaxItems=256
 	// +kubebuilder:validation:MinItems=1
 	From []GrantFrom `json:"from,omitempty"`
-	// to lists the objects that they may refer to. Defaults to every GarageCluster and GarageBucket in this namespace.
+	// to lists the objects that they may refer to. An admission policy requires it in a new grant. In an older grant,
+	// it defaults to every GarageCluster and GarageBucket in this namespace.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=256
@@ -64,6 +65,9 @@ type GarageReferenceGrantSpec struct {
 	// +optional
 	Limits GrantLimits `json:"limits,omitzero"`
 }
+
+// ImplicitGrantTargets is the spec.to, in YAML, that means the same as none.
+const ImplicitGrantTargets = "[{kind: GarageCluster}, {kind: GarageBucket}]"
 
 // GrantLimits bounds one tenant. With a limit on buckets, its keys cannot have the permission createBucket.
 // +kubebuilder:validation:MinProperties=1

@@ -33,6 +33,9 @@ const (
 	ReasonDisplaced = "Displaced"
 	// ReasonGrantLimitExceeded (False) means that the spec asks for more than a GarageReferenceGrant allows.
 	ReasonGrantLimitExceeded = "GrantLimitExceeded"
+	// ReasonFormerTeam (False) means that the bucket was left by an earlier namespace of this name, which was deleted
+	// while no grant admitted it.
+	ReasonFormerTeam = "FormerTeam"
 	// ReasonBucketMissing (False) means that Garage has no bucket with the recorded or requested ID.
 	ReasonBucketMissing = "BucketMissing"
 	// ReasonBucketNotEmpty (False) means that objects block the bucket's deletion.

@@ -6,8 +6,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 )
 
-// AnnotationDeletionPending is the UID of a GarageBucket or GarageAdminToken whose deletion can be cancelled by
-// applying its manifest.
+// AnnotationDeletionPending is the UID of a resource whose deletion can be cancelled by applying its manifest.
 const AnnotationDeletionPending = "garage.rajsingh.info/deletion-pending"
 
 // AnnotationDismissLostObjects ends the report that a bucket lacks the objects that spec.deleteContents deleted before
@@ -15,6 +14,11 @@ const AnnotationDeletionPending = "garage.rajsingh.info/deletion-pending"
 //   - On: GarageBucket
 //   - Value: The key ID in the Ready condition
 const AnnotationDismissLostObjects = "garage.rajsingh.info/dismiss-lost-objects"
+
+// AnnotationAcceptBucketLoss creates every bucket that a GarageBucket reports as missing again, empty.
+//   - On: GarageCluster
+//   - Value: The ID in a GarageBucket's Ready condition, which identifies the present Garage nodes
+const AnnotationAcceptBucketLoss = "garage.rajsingh.info/accept-bucket-loss"
 
 // Finalizers.
 const (

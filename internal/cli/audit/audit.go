@@ -124,10 +124,10 @@ func (r *Report) addCluster(ctx context.Context, c cluster) {
 		own := garageChecks
 		if object.IsEdge() {
 			shared = only(shared, "health", "security-fixes", "tested-version", "requests")
-			own = only(own, "network")
+			own = only(own, "network", "grants")
 		} else if object.Spec.ConnectTo != nil {
 			shared = only(shared, "health")
-			own = nil
+			own = only(own, "grants")
 		}
 		run(ctx, r, name, c, shared)
 		run(ctx, r, name, garageCluster{cluster: c, object: object}, own)

@@ -64,6 +64,15 @@ var clusterChecks = []check[cluster]{
 		fix:     "Repair any damage, and run the plugin's verify command. If spec.verification.interval is 0, remove it.",
 	},
 	{
+		name:    "namespace-guard",
+		find:    cluster.namespaceGuard,
+		verdict: Failed,
+		fix: "Use Kubernetes 1.30 or later, set the chart value policies.install, and unset " +
+			"policies.allowNamespaceDeletion. If the guard's policy was ever deleted, restart the API servers.",
+
+		specificFix: cluster.fixNamespaceConsent,
+	},
+	{
 		name:    "retain",
 		find:    cluster.retain,
 		verdict: Failed,
@@ -329,7 +338,7 @@ func (c cluster) retain(ctx context.Context) (string, error) {
 			deleted = append(deleted, pv.Name)
 		}
 	}
-	return affecting("Deleting the namespace would delete these PersistentVolumes", deleted), err
+	return affecting("Deleting their PVCs would delete these PersistentVolumes", deleted), err
 }
 
 func (c cluster) expansion(ctx context.Context) (string, error) {

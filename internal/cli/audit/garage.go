@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -53,6 +54,12 @@ var garageChecks = []check[garageCluster]{
 		fix:     "Add a NetworkPolicy that admits only your clients, the other members and the operators.",
 	},
 	{
+		name:    "grants",
+		find:    garageCluster.grants,
+		verdict: Warning,
+		fix:     "Add to: " + v1beta1.ImplicitGrantTargets + " to each, which means the same, or name what it shares.",
+	},
+	{
 		name:    "tcp-retries",
 		find:    garageCluster.tcpRetries,
 		verdict: Warning,
@@ -69,6 +76,20 @@ func (c garageCluster) replicas(context.Context) (string, error) {
 	hasTooFew := render.Factor(c.object) < minReplicas
 	return when(hasTooFew, "With fewer than three replicas, requests fail during every restart, and a failed overwrite "+
 		"can lose the object."), nil
+}
+
+func (c garageCluster) grants(ctx context.Context) (string, error) {
+	var grants v1beta1.GarageReferenceGrantList
+	err := c.session.List(ctx, &grants, client.InNamespace(c.Namespace))
+
+	var implicit []string
+	for _, grant := range grants.Items {
+		if len(grant.Spec.To) == 0 {
+			implicit = append(implicit, grant.Name)
+		}
+	}
+	return affecting("These GarageReferenceGrants lack spec.to, so they share every GarageBucket, and a rebuild would "+
+		"refuse them", implicit), err
 }
 
 func (c garageCluster) gracePeriod(context.Context) (string, error) {

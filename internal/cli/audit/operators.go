@@ -66,9 +66,9 @@ var guards = map[string][]string{
 	"backup": inGroup(backupv1alpha1.GroupVersion.Group, "status", "token-secrets"),
 	"garage": inGroup(v1beta2.GroupVersion.Group, "disk-sizes", "exposure", "garageadmintoken-delete",
 		"garagecluster-delete", "garagecluster-update", "garagekey-retain", "garagenode-create", "garagenode-delete",
-		"garagenode-loss", "status", "token-secrets"),
+		"garagenode-loss", "garagereferencegrant-to", "namespace-delete", "status", "token-secrets"),
 	"nats": inGroup(natsv1beta1.GroupVersion.Group,
-		"finalizers.auth", "natscluster-delete.cluster", "status.auth", "token-secrets"),
+		"finalizers.auth", "namespace-delete", "natscluster-delete.cluster", "status.auth", "token-secrets"),
 }
 
 func inGroup(group string, prefixes ...string) []string {

@@ -54,7 +54,7 @@ type Problem struct {
 // notCounted are the kinds that appear as clusters, members or backups.
 var notCounted = regexp.MustCompile(`^Holdfast|(Cluster|Node)$`)
 
-// passive are the kinds that need not have a status. They appear only if they wait for something.
+// passive are the kinds that need not have a status. They appear only if they wait for something, or have a warning.
 var passive = regexp.MustCompile(`(Grant|Trust)$`)
 
 // AddResources counts the other Holdfast objects.
@@ -111,7 +111,7 @@ func (r *Report) addResources(
 
 		objects, err := kube.List(ctx, s, kind, client.InNamespace(s.Namespace))
 		objects = slices.DeleteFunc(objects, func(object unstructured.Unstructured) bool {
-			isSilent := passive.MatchString(kind.Kind) && len(statusIn(object).Waits) == 0
+			isSilent := passive.MatchString(kind.Kind) && len(statusIn(object).Waits) == 0 && warningOf(object) == ""
 			if isSilent {
 				return true
 			}
@@ -159,7 +159,19 @@ func warningOf(object unstructured.Unstructured) string {
 	if object.GetKind() == garagev1beta1.KindGarageBucket {
 		return describeLastingUploads(object)
 	}
+	if object.GetKind() == garagev1beta1.KindGarageReferenceGrant {
+		return describeImplicitTargets(object)
+	}
 	return msgfmt.Clauses(risks.OfStream(&object))
+}
+
+// describeImplicitTargets gives a GarageReferenceGrant without spec.to its equivalent.
+func describeImplicitTargets(grant unstructured.Unstructured) string {
+	if _, isSet, _ := unstructured.NestedFieldNoCopy(grant.Object, "spec", "to"); isSet {
+		return ""
+	}
+	return "Without spec.to it shares every GarageBucket of its namespace, and a rebuild would refuse it. " +
+		"Its equivalent is to: " + garagev1beta1.ImplicitGrantTargets
 }
 
 // describeLastingUploads describes a GarageBucket's unfinished uploads, unless a rule would remove abandoned ones.

@@ -21,9 +21,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/key"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/orphan"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/tenants"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
-	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
@@ -65,7 +65,7 @@ func (p *Program) setupResources(ctx context.Context, mgr ctrlmanager.Manager) e
 			Buckets:   managed.NewObservations[adminapi.Bucket](p.DriftPeriod),
 			Keys:      managed.NewObservations[adminapi.Key](p.DriftPeriod),
 			Inventory: managed.NewInventory(),
-			Unrevoked: pendingrevocation.Recorder{Client: clusters.Client, Events: clusters.Events},
+			Unrevoked: orphan.NewTracker(clusters.Client, clusters.Live, clusters.Events),
 			Applier: &apply.Applier{
 				Client:           clusters.Client,
 				Reader:           clusters.Live,
@@ -81,7 +81,7 @@ func (p *Program) setupResources(ctx context.Context, mgr ctrlmanager.Manager) e
 	}
 	errs := []error{managed.AddIndexes(ctx, mgr.GetFieldIndexer())}
 	for _, setup := range []func(ctrlmanager.Manager, controller.Options, managed.Env) error{
-		bucket.Setup, key.Setup, admintoken.Setup, grant.Setup, handle.Setup, orphan.Setup,
+		bucket.Setup, key.Setup, admintoken.Setup, grant.Setup, handle.Setup, orphan.Setup, tenants.Setup,
 	} {
 		errs = append(errs, setup(mgr, p.Controller(), env))
 	}

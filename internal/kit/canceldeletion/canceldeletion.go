@@ -5,12 +5,12 @@
 package canceldeletion
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -28,9 +28,8 @@ import (
 // Remedy tells the user how to cancel a deletion that waits.
 var Remedy = wait.Do("To cancel the deletion, apply the manifest again")
 
-// unapplied is appended to the last-applied-configuration annotation, where it is insignificant white space. Applying
-// an unchanged manifest then becomes a visible write: kubectl rewrites the annotation, and Flux removes it.
-const unapplied = "\t"
+// ErrOutdated means that the object no longer exists, or has been replaced, since it was read.
+var ErrOutdated = errors.New("the object is out of date")
 
 // A Canceller cancels the deletions of one kind.
 type Canceller struct {
@@ -42,24 +41,71 @@ type Canceller struct {
 	Annotation string
 }
 
-// PollRequest reports whether the manifest was applied after the first call for this object. The first call writes
-// annotations to the object, so that a later apply can be seen.
-func (c Canceller) PollRequest(ctx context.Context, object client.Object) (bool, error) {
-	if object.GetAnnotations()[c.Annotation] == string(object.GetUID()) {
-		return WasApplied(object), nil
+// Release ends a deletion that has nothing left to wait for: it calls Cancel, and otherwise removes the finalizer.
+func (c Canceller) Release(ctx context.Context, reader client.Reader, object client.Object) error {
+	isCancelled, err := c.Cancel(ctx, reader, object)
+	if errors.Is(err, ErrOutdated) {
+		return nil
 	}
-	return false, apply.Edit(ctx, c.Client, object, func(next client.Object) {
-		meta := metav1.ObjectMeta{Annotations: next.GetAnnotations()}
-		metav1.SetMetaDataAnnotation(&meta, c.Annotation, string(object.GetUID()))
-		lastApplied := cmp.Or(meta.Annotations[corev1.LastAppliedConfigAnnotation], "{}")
-		meta.Annotations[corev1.LastAppliedConfigAnnotation] = lastApplied + unapplied
-		next.SetAnnotations(meta.Annotations)
-	})
+	if isCancelled || err != nil {
+		return err
+	}
+
+	release := func(next client.Object) { controllerutil.RemoveFinalizer(next, c.Finalizer) }
+	return client.IgnoreNotFound(apply.Edit(ctx, c.Client, object, release))
 }
 
-// WasApplied reports whether the manifest was applied after the first PollRequest, which must have succeeded.
-func WasApplied(object client.Object) bool {
-	return !strings.HasSuffix(object.GetAnnotations()[corev1.LastAppliedConfigAnnotation], unapplied)
+// Cancel replaces the object if IsRequested, and reports whether it did. It returns false and no error if the API
+// server refuses the successor, so that the deletion can finish. The garbage collector does not delete the dependents,
+// which the successor reclaims. reader must not be a cache.
+func (c Canceller) Cancel(
+	ctx context.Context, reader client.Reader, object client.Object, dependents ...client.Object,
+) (bool, error) {
+	if !c.IsRequested(object) {
+		return false, nil
+	}
+
+	live := reflect.New(reflect.TypeOf(object).Elem()).Interface().(client.Object) // the cache has no managed fields
+	err := reader.Get(ctx, client.ObjectKeyFromObject(object), live)
+	switch {
+	case apierrors.IsForbidden(err): // a watched namespace is being deleted, so there can be no successor
+		return false, nil
+	case client.IgnoreNotFound(err) != nil:
+		return false, err
+	case live.GetUID() != object.GetUID():
+		return false, ErrOutdated
+	}
+
+	err = c.Check(ctx, live)
+	if apply.IsRefusal(err) {
+		c.Events.Warning(live, nil, "DeletionCancelFailed", "Create", fmt.Sprint("Cannot create it again: ", err))
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("cancelling the deletion: %w", err)
+	}
+
+	if err := c.releaseDependents(ctx, live, dependents); err != nil {
+		return false, err
+	}
+	err = c.Replace(ctx, live)
+	return err == nil, err
+}
+
+func (c Canceller) releaseDependents(ctx context.Context, object client.Object, dependents []client.Object) error {
+	refersToObject := func(reference metav1.OwnerReference) bool { return reference.UID == object.GetUID() }
+	release := func(next client.Object) {
+		next.SetOwnerReferences(slices.DeleteFunc(next.GetOwnerReferences(), refersToObject))
+	}
+	for _, dependent := range dependents {
+		if !metav1.IsControlledBy(dependent, object) {
+			continue
+		}
+		if err := apply.Edit(ctx, c.Client, dependent, release); err != nil {
+			return fmt.Errorf("releasing %s: %w", dependent.GetName(), err)
+		}
+	}
+	return nil
 }
 
 // Check returns the error with which the API server would refuse the object's successor. Unless apply.IsRefusal is true

@@ -2,7 +2,8 @@
 //
 // A condition disappears with its resource, and no event can be created in a namespace that is being deleted. Each
 // credential therefore gets a ConfigMap in the operator's namespace. The operator deletes it if it can complete the
-// revocation later. Otherwise, the administrator revokes the credential by hand and then deletes the ConfigMap.
+// revocation later, or if nothing is left of the servers. Otherwise, the administrator revokes the credential by hand
+// and then deletes the ConfigMap.
 package pendingrevocation
 
 import (
@@ -48,6 +49,8 @@ type Credential struct {
 	IssuedUntil time.Time
 	// Server names the cluster or account that accepts the credential.
 	Server string
+	// Home, if set, is the cluster resource in this Kubernetes cluster that runs all of those servers.
+	Home client.ObjectKey
 	// Cause is a clause that explains why the credential was not revoked.
 	Cause string
 	// Consequence, if set, replaces the event's first sentence, for access that is not a key. It is not stored.
@@ -83,6 +86,9 @@ func (r Recorder) Record(ctx context.Context, c Credential) error {
 	}
 	if c.Holder != "" {
 		record.Data["holder"] = c.Holder
+	}
+	if c.Home.Name != "" {
+		record.Data["home"] = c.Home.String()
 	}
 
 	if !c.IssuedUntil.IsZero() {
@@ -135,6 +141,7 @@ func (r Recorder) List(ctx context.Context, live client.Reader, kinds ...string)
 		}
 
 		c.IssuedUntil, _ = time.Parse(time.RFC3339, data["issuedUntil"]) // it is optional
+		c.Home.Namespace, c.Home.Name, _ = strings.Cut(data["home"], "/")
 		if slices.Contains(kinds, c.Kind) && c.recordName() == record.Name {
 			found = append(found, c)
 		}

@@ -41,7 +41,7 @@ func TestOnlyARefusalLetsACancelledDeletionContinue(t *testing.T) {
 		var result error
 		f.run = func(ctx context.Context, s *resource.Session) error {
 			s.Client = failingCreate{Client: f.api, err: failure}
-			result = s.CancelDeletion(ctx, "pending")
+			result = s.CancelDeletion(ctx)
 			return nil
 		}
 

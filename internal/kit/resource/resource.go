@@ -86,6 +86,9 @@ type Kind[T client.Object] struct {
 	// Finalizer, if set, is removed when Finalize succeeds. Sync adds it with Session.AddFinalizer. Without it, an
 	// object that is being deleted is synced like any other.
 	Finalizer string
+	// PendingAnnotation, if set, marks a deletion that has to wait. If the manifest is applied after that, the object is
+	// created again: when Finalize has succeeded, or earlier if it calls Session.CancelDeletion.
+	PendingAnnotation string
 	// ReadyReason and ReadyMessage are reported when Sync returns nil. If they are empty, the handler sets Ready.
 	ReadyReason, ReadyMessage string
 	// EventRules defaults to every transition of Ready, as a warning if the object is stalled or a request failed.
@@ -161,6 +164,8 @@ func (r *reconciler[T]) Reconcile(ctx context.Context, request reconcile.Request
 		object:       object,
 		saved:        object.DeepCopyObject().(T),
 		requeueAfter: utilwait.Jitter(r.env.ResyncPeriod, resyncJitter),
+
+		pendingAnnotation: r.kind.PendingAnnotation,
 	}
 
 	defer func() {
@@ -180,12 +185,7 @@ func (r *reconciler[T]) Reconcile(ctx context.Context, request reconcile.Request
 		return reconcile.Result{}, nil
 	}
 
-	if h.Finalize != nil {
-		if err := s.run(ctx, h.Finalize); err != nil {
-			return r.finish(ctx, s, h, err)
-		}
-	}
-	if err := s.RemoveFinalizer(ctx); err != nil {
+	if err := s.finalize(ctx, h); err != nil {
 		return r.finish(ctx, s, h, err)
 	}
 	return reconcile.Result{}, nil

@@ -61,7 +61,8 @@ func newFixture(t *testing.T) *fixture {
 		ResyncPeriod: time.Minute, RetryPeriod: 5 * time.Second, FailureReason: "Failed",
 	}, resource.Kind[*object]{
 		Name: "Test", Object: &object{}, Finalizer: "holdfast.dev/test", ReadyReason: "Synced",
-		Forget: func(client.ObjectKey) { f.forgotten = true },
+		PendingAnnotation: "pending",
+		Forget:            func(client.ObjectKey) { f.forgotten = true },
 		Start: func(s *resource.Session, _ *object) resource.Handler {
 			run := func(ctx context.Context) error { return f.run(ctx, s) }
 			return resource.Handler{Sync: run, Finalize: run}

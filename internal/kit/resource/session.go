@@ -2,17 +2,18 @@ package resource
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
@@ -27,8 +28,9 @@ import (
 type Session struct {
 	Env
 
-	finalizer  string
-	eventRules EventRules
+	finalizer         string
+	pendingAnnotation string
+	eventRules        EventRules
 	// saved is a copy of object with the status that the API server has.
 	object, saved client.Object
 	requeueAfter  time.Duration
@@ -61,63 +63,57 @@ func (s *Session) RemoveFinalizer(ctx context.Context) error {
 	return client.IgnoreNotFound(err)
 }
 
-// CancelDeletion creates the object again if its manifest was applied after the first call, and then returns a Skip.
-// Call it from a Finalize that must wait for the user. annotation records the first call. The garbage collector does
-// not delete the dependents, which the successor reclaims.
-func (s *Session) CancelDeletion(ctx context.Context, annotation string, dependents ...client.Object) error {
-	canceller := canceldeletion.Canceller{
+// CancelDeletion creates the object again if its manifest was applied while its deletion waited, and then returns a
+// Skip. Call it from a Finalize that must wait for the user, or is about to delete data. The garbage collector does not
+// delete the dependents, which the successor reclaims.
+func (s *Session) CancelDeletion(ctx context.Context, dependents ...client.Object) error {
+	isCancelled, err := s.canceller().Cancel(ctx, s.Live, s.object, dependents...)
+	switch {
+	case errors.Is(err, canceldeletion.ErrOutdated):
+		return ErrReadAgain
+	case isCancelled:
+		return Skip(s.RetryPeriod, "the deletion was cancelled")
+	}
+	return err
+}
+
+// AllowCancellation lets a later apply cancel the deletion. The loop calls it when Finalize does not finish.
+func (s *Session) AllowCancellation(ctx context.Context) error {
+	if s.pendingAnnotation == "" {
+		return nil
+	}
+	return s.canceller().Mark(ctx, s.object)
+}
+
+func (s *Session) canceller() canceldeletion.Canceller {
+	return canceldeletion.Canceller{
 		Client:     s.Client,
 		Events:     s.Events,
 		Finalizer:  s.finalizer,
-		Annotation: annotation,
+		Annotation: s.pendingAnnotation,
 	}
-	requested, err := canceller.PollRequest(ctx, s.object)
-	if err != nil {
-		return err
-	}
-	if !requested {
-		return nil
-	}
+}
 
-	live := reflect.New(reflect.TypeOf(s.object).Elem()).Interface().(client.Object) // the cache has no managed fields
-	err = s.Live.Get(ctx, client.ObjectKeyFromObject(s.object), live)
-	switch {
-	case apierrors.IsForbidden(err): // a watched namespace is being deleted, so there can be no successor
-		return nil
-	case apierrors.IsNotFound(err):
-		return ErrReadAgain
-	case err != nil:
-		return err
-	case live.GetUID() != s.object.GetUID():
-		return ErrReadAgain
+// finalize runs the kind's Finalize, and then removes the finalizer or creates the object again.
+func (s *Session) finalize(ctx context.Context, h Handler) error {
+	var unfinished error
+	if h.Finalize != nil {
+		unfinished = s.run(ctx, h.Finalize)
 	}
-
-	err = canceller.Check(ctx, live)
-	if apply.IsRefusal(err) {
-		s.Events.Warning(live, nil, "DeletionCancelFailed", "Create", fmt.Sprint("Cannot create it again: ", err))
-		return nil
+	if IsSkip(unfinished) {
+		return unfinished
 	}
-	if err != nil {
-		return fmt.Errorf("cancelling the deletion: %w", err)
-	}
-
-	refersToObject := func(reference metav1.OwnerReference) bool { return reference.UID == live.GetUID() }
-	release := func(next client.Object) {
-		next.SetOwnerReferences(slices.DeleteFunc(next.GetOwnerReferences(), refersToObject))
-	}
-	for _, dependent := range dependents {
-		if !metav1.IsControlledBy(dependent, live) {
-			continue
+	if unfinished != nil {
+		if err := s.AllowCancellation(ctx); err != nil { // the retry repeats it
+			log.FromContext(ctx).V(1).Info("Cannot mark the deletion as waiting", "error", err)
 		}
-		if err := apply.Edit(ctx, s.Client, dependent, release); err != nil {
-			return fmt.Errorf("releasing %s: %w", dependent.GetName(), err)
-		}
+		return unfinished
 	}
 
-	if err := canceller.Replace(ctx, live); err != nil {
+	if err := s.CancelDeletion(ctx); err != nil {
 		return err
 	}
-	return Skip(s.RetryPeriod, "the deletion was cancelled")
+	return s.RemoveFinalizer(ctx)
 }
 
 // CheckCurrent returns ErrReadAgain if the object has changed on the API server. Call it before destroying anything,

@@ -73,8 +73,8 @@ var loopRows = map[string]loopRow{
 		invalid: "clusterRef: {name: demo, namespace: default}", dangling: noGarage,
 	},
 	"GarageReferenceGrant": {
-		valid:   "from: [{kind: GarageKey, namespace: default}]",
-		invalid: "from: [{kind: GarageKey, namespaceSelector: " + badSelector + "}]",
+		valid:   "from: [{kind: GarageKey, namespace: default}], to: [{kind: GarageCluster}]",
+		invalid: "from: [{kind: GarageKey, namespaceSelector: " + badSelector + "}], to: [{kind: GarageCluster}]",
 	},
 
 	"NatsConnection": {

@@ -69,7 +69,9 @@ var rows = map[string]row{
 	"GarageKey": {specs: map[string]string{
 		"auto": key("auto"), "manual": key("manual") + ", deletionPolicy: Retain",
 	}},
-	"GarageReferenceGrant": {specs: map[string]string{"demo": "from: [{kind: GarageKey, namespace: default}]"}},
+	"GarageReferenceGrant": {specs: map[string]string{
+		"demo": "from: [{kind: GarageKey, namespace: default}], to: [{kind: GarageCluster}]",
+	}},
 
 	"NatsOperator":      {specs: map[string]string{"demo": "systemAccountRef: {name: sys}"}},
 	"NatsSystemAccount": {specs: map[string]string{"sys": operator}},

@@ -334,7 +334,8 @@ func (f *fixture) expectTenant() {
 	f.await(tenant, schedule, "garage", v1alpha1.ReasonReferenceNotPermitted)
 
 	f.create(f.home, "GarageReferenceGrant", "tenant",
-		"from: [{kind: GarageKey, namespace: %[1]s}, {kind: GarageBucket, namespace: %[1]s}]", tenant)
+		"from: [{kind: GarageKey, namespace: %[1]s}, {kind: GarageBucket, namespace: %[1]s}], to: %[2]s", tenant,
+		garagev1beta1.ImplicitGrantTargets)
 	f.create(f.home, "NatsReferenceGrant", "tenant", "to: [{group: nats.mikluko.io, kind: NatsConnection}], "+
 		"from: [{group: backup.holdfast.dev, kind: HoldfastBackup, namespace: %s}]", tenant)
 	f.await(tenant, schedule, "nats", v1alpha1.ReasonCredentialsNotShareable)
@@ -377,7 +378,8 @@ func (f *fixture) expectTenant() {
 func (f *fixture) tenant() (namespace, cluster string) {
 	namespace = f.Env.Namespace(f.TB)
 	f.create(f.home, "GarageReferenceGrant", namespace,
-		"from: [{kind: GarageKey, namespace: %[1]s}, {kind: GarageBucket, namespace: %[1]s}]", namespace)
+		"from: [{kind: GarageKey, namespace: %[1]s}, {kind: GarageBucket, namespace: %[1]s}], to: %[2]s", namespace,
+		garagev1beta1.ImplicitGrantTargets)
 	return namespace, fmt.Sprintf("clusterRef: {name: demo, namespace: %s}", f.home)
 }
 

@@ -26,7 +26,8 @@ func (f *fixture) expectForgedBucketID() {
 	var bucket garagev1beta1.GarageBucket
 	f.Must(f.Client.Get(f.Context(), client.ObjectKey{Namespace: tenant, Name: "victim"}, &bucket))
 	forger := f.Env.Namespace(f.TB)
-	f.create(f.home, "GarageReferenceGrant", forger, "from: [{kind: GarageKey, namespace: %s}]", forger)
+	f.create(f.home, "GarageReferenceGrant", forger,
+		"from: [{kind: GarageKey, namespace: %s}], to: [{kind: GarageCluster}, {kind: GarageBucket}]", forger)
 	f.create(forger, "GarageBucket", "victim", "%s", cluster)
 	bucket.Namespace = forger
 	f.Must(f.Client.Status().Patch(f.Context(), &bucket,

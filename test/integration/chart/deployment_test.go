@@ -17,7 +17,7 @@ func TestPolicies(t *testing.T) {
 	for name, c := range map[string]struct {
 		chart chart
 		want  int
-	}{"garage": {chart: garageChart(), want: 14}, "nats": {chart: natsChart(), want: 5}} {
+	}{"garage": {chart: garageChart(), want: 16}, "nats": {chart: natsChart(), want: 6}} {
 		count := func(values map[string]any) (policies, bindings int) {
 			for _, object := range c.chart.rendered(t, "default", values) {
 				switch object.GetKind() {

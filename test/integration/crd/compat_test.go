@@ -2,8 +2,8 @@
 
 // Package crd tests the CRDs on a real API server.
 //
-// "make compat" reruns TestSamples, TestGarage* and TestNATS* on each supported Kubernetes version, with the CRDs
-// installed by Helm. Name a new test after its system to include it.
+// "make compat" reruns TestSamples, TestNamespaceGuard, TestGarage* and TestNATS* on each supported Kubernetes version,
+// with the CRDs installed by Helm. Name a new test after its system to include it.
 package crd
 
 import (

@@ -96,7 +96,8 @@ func TestGarageTokenAndGrantValidation(t *testing.T) {
 			wantErr: "secretTemplate.name is immutable",
 		},
 	})
-	expectCreations(t, garageResource("GarageReferenceGrant", nil), map[string]creation{
+	grant := garageResource("GarageReferenceGrant", fields{"to": []any{fields{"kind": "GarageCluster"}}})
+	expectCreations(t, grant, map[string]creation{
 		"namespace":    {changes: fields{"from": []any{fields{"kind": "GarageKey", "namespace": "a"}}}},
 		"no namespace": {changes: fields{"from": []any{fields{"kind": "GarageKey"}}}, wantErr: "exactly one of namespace"},
 	})

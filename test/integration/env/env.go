@@ -133,14 +133,25 @@ func Start(tb testing.TB) *Env {
 func startShared() {
 	wrapperDir, errShared = os.MkdirTemp("", "holdfast-assets-")
 	if errShared == nil {
-		shared, errShared = start(wrapperDir)
+		shared, errShared = start(wrapperDir, !omitPolicies)
 	}
 }
 
 // StartAnother starts a second API server, which stands for another Kubernetes cluster, until the test ends.
 func StartAnother(tb testing.TB) *Env {
 	tb.Helper()
-	e, err := start(tb.TempDir())
+	return startAnother(tb, !omitPolicies)
+}
+
+// StartAnotherWithoutPolicies is like StartAnother for a test that installs the admission policies itself.
+func StartAnotherWithoutPolicies(tb testing.TB) *Env {
+	tb.Helper()
+	return startAnother(tb, false /* hasPolicies */)
+}
+
+func startAnother(tb testing.TB, hasPolicies bool) *Env {
+	tb.Helper()
+	e, err := start(tb.TempDir(), hasPolicies)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -152,7 +163,7 @@ func StartAnother(tb testing.TB) *Env {
 	return e
 }
 
-func start(wrappers string) (*Env, error) {
+func start(wrappers string, hasPolicies bool) (*Env, error) {
 	assets := os.Getenv(assetsVariable)
 	if assets == "" {
 		return nil, errors.New(assetsVariable + " must name a directory with kube-apiserver and etcd. Run the tests " +
@@ -205,7 +216,7 @@ func start(wrappers string) (*Env, error) {
 	}
 	e.APIVersions = storedVersions(e.plane.CRDs)
 	e.Client, err = client.NewWithWatch(e.Config, client.Options{Scheme: e.Scheme})
-	if err != nil || omitPolicies || os.Getenv(CompatVariable) != "" {
+	if err != nil || !hasPolicies || os.Getenv(CompatVariable) != "" {
 		return e, err
 	}
 	return e, e.installPolicies(context.Background(), root)

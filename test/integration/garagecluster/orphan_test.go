@@ -160,8 +160,7 @@ func TestClusterDeletionKeepsDeletedPVCUntilConfirmed(t *testing.T) {
 			l.Expect(l.pvcs()[name].Finalizers).To(gomega.ContainElement(v1beta2.FinalizerClaim))
 
 			if consent == "namespace" {
-				namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.Namespace}}
-				l.Expect(l.Client.Delete(t.Context(), namespace)).To(gomega.Succeed())
+				l.DeleteNamespace()
 				annotation = "example.com/reconcile=now"
 			}
 

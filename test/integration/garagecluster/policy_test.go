@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/onsi/gomega"
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -107,8 +106,7 @@ func TestDeletePolicy(t *testing.T) {
 	l.Expect(l.Client.DeleteAllOf(t.Context(), everything, client.InNamespace(l.Namespace))).
 		To(gomega.Satisfy(apierrors.IsForbidden))
 
-	l.Expect(l.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.Namespace}})).
-		To(gomega.Succeed())
+	l.DeleteNamespace()
 	l.Eventually(func() error {
 		return l.Client.DeleteAllOf(t.Context(), everything, client.InNamespace(l.Namespace))
 	}).WithPolling(200 * time.Millisecond).Should(gomega.Succeed())

@@ -45,7 +45,7 @@ func TestHandleReportsItsConnection(t *testing.T) {
 	f.Delete(keyKind, "app")
 	f.Expect(f.await(keyKind, "app", v1beta1.ReasonClusterNotReady)).To(gomega.ContainSubstring("Retain"))
 
-	f.apply(keyKind, "app", "clusterRef: {name: alias}, deletionPolicy: Retain")
+	f.Patch(f.Object(keyKind, "app"), `{"spec":{"deletionPolicy":"Retain"}}`)
 	f.AwaitGone(keyKind, "app")
 	f.Expect(f.unrevoked()).To(gomega.ConsistOf(id))
 }

@@ -44,7 +44,7 @@ func TestGrantReportsItsUse(t *testing.T) {
 	t.Parallel()
 	f := startHandle(t, 1)
 	tenant := f.tenant(1)
-	f.apply(grantKind, "keys", "from: [{kind: GarageKey, namespace: %s}]", tenant.Namespace)
+	f.apply(grantKind, "keys", "from: [{kind: GarageKey, namespace: %s}]"+toEverything, tenant.Namespace)
 
 	tenant.ready(keyKind, "app", "")
 	f.AwaitStatus(grantKind, "keys", "conditions: [{type: InUse, status: 'True'}]",

@@ -263,7 +263,7 @@ func TestDeletedHandleWaitsForTheDeletionOfObjects(t *testing.T) {
 	f.newThrowaway("scratch")
 	f.Eventually(f.secret).WithArguments(connect.TokenCopy("garage")).ShouldNot(gomega.BeEmpty())
 
-	f.Must(f.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}}))
+	f.DeleteNamespace()
 	f.Delete(clusterKind, "garage")
 	f.Delete("Secret", "token")
 	f.clock.offset.Store(int64(time.Hour))

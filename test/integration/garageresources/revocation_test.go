@@ -29,8 +29,9 @@ import (
 )
 
 const (
-	allTenants  = "from: [{kind: GarageBucket, namespaceSelector: {}}, {kind: GarageKey, namespaceSelector: {}}]"
-	sharePhotos = "from: [{kind: GarageKey, namespace: %s}], to: [{kind: GarageBucket, name: photos}]"
+	toEverything = ", to: " + v1beta1.ImplicitGrantTargets
+	allTenants   = "from: [{kind: GarageBucket, namespaceSelector: {}}, {kind: GarageKey, namespaceSelector: {}}]"
+	sharePhotos  = "from: [{kind: GarageKey, namespace: %s}], to: [{kind: GarageBucket, name: photos}]"
 )
 
 // startTenants returns two tenants of f's cluster. The first shares its bucket photos with the second.
@@ -320,7 +321,7 @@ func TestNamespaceDeletionRevokesKeys(t *testing.T) {
 	token := env.Get(f, "admin", &v1beta1.GarageAdminToken{}).Status.TokenID
 
 	stop()
-	f.Must(f.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}}))
+	f.DeleteNamespace()
 	f.Must(f.Client.DeleteAllOf(t.Context(), &corev1.Secret{}, client.InNamespace(f.Namespace)))
 	f.Must(f.Client.DeleteAllOf(t.Context(), &v1beta2.GarageCluster{}, client.InNamespace(f.Namespace)))
 

@@ -139,7 +139,7 @@ func TestTenantCannotTakeANameDuringAnExchange(t *testing.T) {
 	f.startServer()
 	eve := f.tenant(1)
 	other := map[string]string{"blue": "green", "green": "blue"}
-	f.apply(grantKind, "tenants", allTenants)
+	f.apply(grantKind, "tenants", allTenants+toEverything)
 	eve.ready(bucketKind, "existing", "")
 	for name := range other {
 		f.ready(bucketKind, name, "")
@@ -197,7 +197,8 @@ func TestFieldsWithoutEffectAreAcceptedWithWarning(t *testing.T) {
 
 	const cluster = "clusterRef: {name: garage}, "
 	f.Eventually(create).
-		WithArguments(grantKind, "from: [{kind: GarageKey, namespace: apps}, {kind: GarageAdminToken, namespace: apps}]").
+		WithArguments(grantKind, "from: [{kind: GarageKey, namespace: apps}, {kind: GarageAdminToken, namespace: apps}]"+
+			toEverything).
 		Should(gomega.ContainSubstring("GarageAdminToken have no effect"))
 	f.Expect(create(keyKind, cluster+"secretTemplate: {bucketNameKey: b}")).
 		To(gomega.ContainSubstring("bucketNameKey has no"))
@@ -206,7 +207,7 @@ func TestFieldsWithoutEffectAreAcceptedWithWarning(t *testing.T) {
 
 	for kind, spec := range map[string]string{
 		keyKind:    cluster + "secretTemplate: {includeBucketName: true, bucketNameKey: b, hostKey: h}",
-		bucketKind: cluster + "website: {enabled: true, indexDocument: a}", grantKind: allTenants,
+		bucketKind: cluster + "website: {enabled: true, indexDocument: a}", grantKind: allTenants + toEverything,
 		v1beta1.KindGarageAdminToken: cluster,
 	} {
 		f.Expect(create(kind, spec)).To(gomega.BeEmpty(), kind)
@@ -228,7 +229,7 @@ func TestDeletingWatchedNamespaceRevokesKeys(t *testing.T) {
 	f.namespaced = f.watched
 	f.startOperator(nil, nil)
 	f.startServer()
-	f.apply(grantKind, "tenants", allTenants)
+	f.apply(grantKind, "tenants", allTenants+toEverything)
 
 	f.apply(tokenKind, "unused", "")
 	f.await(tokenKind, "unused", v1beta1.ReasonTokenNotUsed)

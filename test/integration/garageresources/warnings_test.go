@@ -90,7 +90,7 @@ func TestKeyReportsThatAllBucketsMatchesNothing(t *testing.T) {
 	const condition = v1beta1.ConditionPermissionsConfigured
 	f := startHandle(t, 1)
 	reader := f.tenant(1)
-	f.apply(grantKind, "tenants", allTenants)
+	f.apply(grantKind, "tenants", allTenants+toEverything)
 
 	f.ready(keyKind, "all", "allBuckets: {read: true}")
 	f.Await(keyKind, "all", condition, v1beta1.ReasonNoBucketMatched)

@@ -14,7 +14,6 @@ import (
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -125,7 +124,7 @@ func TestNamespaceDeletionTurnsWebsitesOff(t *testing.T) {
 	f.deleteAndWait(keyKind, "app") // only the website keeps the handle now
 	stop()
 
-	f.Must(f.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}}))
+	f.DeleteNamespace()
 	f.Must(f.Client.DeleteAllOf(t.Context(), &corev1.Secret{}, client.InNamespace(f.Namespace)))
 	f.Delete(clusterKind, "garage")
 	f.Delete(bucketKind, "photos")

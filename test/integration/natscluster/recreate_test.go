@@ -127,6 +127,33 @@ func TestWaitingDeletionIsCancelled(t *testing.T) {
 	l.Expect(stream.GetMsg(t.Context(), 1)).NotTo(gomega.BeNil())
 }
 
+// kubectl's server-side apply takes over every field of the manager that has written its annotation.
+func TestRealKubectlCancelsADeletion(t *testing.T) {
+	for name, apply := range env.DeployTools {
+		t.Run(name, func(t *testing.T) {
+			if name != "kubectl server-side" {
+				tier.FullOnly(t)
+			}
+			tier.Exhaustive(t)
+			t.Parallel()
+			l := start(t)
+			manifest := l.Build(v1beta1.KindNatsCluster, "demo", "version: "+withJetStream("demo", 1).Spec.Version,
+				"replicas: 1, exporter: {enabled: false}, jetstream: {ephemeral: true}")
+			apply(&l.Fixture, manifest)
+			first := l.untilSteady("demo")
+			fill(t, l.clientURL("demo-0"), 1)
+			before := l.processes()
+			l.Delete(v1beta1.KindNatsCluster, "demo")
+			l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
+
+			apply(&l.Fixture, manifest)
+
+			l.AwaitSuccessor(v1beta1.KindNatsCluster, first)
+			l.untilTakenBack(before)
+		})
+	}
+}
+
 // A wrong manifest does not unprotect the servers that it reclaims, and a refused cancellation leaves a way out.
 func TestStreamsSurviveAWrongManifestAndARefusedCancellation(t *testing.T) {
 	tier.Exhaustive(t)

@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/testca"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
@@ -224,6 +225,27 @@ func TestOutageDoesNotBlockNamespaceDeletion(t *testing.T) {
 	f.await(kept, synced)
 	f.js = f.dial()
 	f.Expect(f.stream("s")).NotTo(gomega.BeNil())
+}
+
+func TestApplyingAgainKeepsAStreamWhoseDeletionWaits(t *testing.T) {
+	tier.Exhaustive(t)
+	f, connection, _, ref := shareConnection(t)
+	apply := env.DeployTools["kubectl server-side"]
+	stream := f.createSynced("Stream", "s", ref+", deletionPolicy: Delete")
+	f.ok(f.js.Publish(t.Context(), "s", nil))
+	f.Must(f.servers[0].Stop())
+	f.await(connection, "Ready=False/Disconnected")
+	f.Must(f.Client.Delete(t.Context(), stream))
+	f.Eventually(func() map[string]string { return env.Get(f, "s", f.Object("NatsStream", "s")).GetAnnotations() }).
+		Should(gomega.HaveKey(v1beta1.AnnotationDeletionPending))
+
+	apply(&f.Fixture, f.Build("NatsStream", "s", ref, "deletionPolicy: Delete"))
+
+	f.AwaitSuccessor("NatsStream", stream)
+	f.Must(f.servers[0].Start())
+	f.await(stream, synced)
+	f.js = f.dial()
+	f.Expect(f.stream("s").State.Msgs).To(gomega.BeEquivalentTo(1))
 }
 
 // TestSilentServerDelaysNoOtherConnection blocks 18 reconciles on nine connections. Each connection admits two.

@@ -52,12 +52,15 @@ const (
 	//   - On: NatsAccount
 	//   - Value: The NatsAccount's name
 	AnnotationForceUnencryptedCallout = "auth.nats.mikluko.io/force-unencrypted-callout"
-	// AnnotationDeletionPending is the UID of a NatsAccount whose deletion can be cancelled by applying its manifest.
+	// AnnotationDeletionPending is the UID of a resource whose deletion can be cancelled by applying its manifest.
 	AnnotationDeletionPending = "auth.nats.mikluko.io/deletion-pending"
 	// FinalizerDelete keeps a NatsAccount until its NatsOperator records the deletion.
 	FinalizerDelete = "auth.nats.mikluko.io/delete"
 	// FinalizerRevoke keeps a NatsUser until its keys are revoked and its clients are disconnected.
 	FinalizerRevoke = "auth.nats.mikluko.io/revoke"
+	// FinalizerRevocation keeps a NatsOperator, its NatsSystemAccount and its NatsConnection until the accounts and users
+	// that are deleted with them are revoked.
+	FinalizerRevocation = "auth.nats.mikluko.io/revocation"
 )
 
 // AddToScheme registers the kinds of this package with scheme.

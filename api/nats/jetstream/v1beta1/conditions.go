@@ -3,6 +3,8 @@ package v1beta1
 const (
 	// Finalizer delays the deletion of a resource until its deletion policy has run. Retain does not need it.
 	Finalizer = "jetstream.nats.mikluko.io/finalizer"
+	// AnnotationDeletionPending is the UID of a resource whose deletion can be cancelled by applying its manifest.
+	AnnotationDeletionPending = "jetstream.nats.mikluko.io/deletion-pending"
 	// AnnotationAcceptStreamLoss accepts the loss of a stream and requests an empty one. The controller removes it.
 	//   - On: NatsStream, NatsKeyValue, NatsObjectStore
 	//   - Value: The time in the condition's message, so that it cannot apply to a later loss

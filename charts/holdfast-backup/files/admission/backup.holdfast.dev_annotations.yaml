@@ -23,6 +23,7 @@ spec:
         'backup.holdfast.dev/accept-run-adoption': {'kinds': 'HoldfastBackupSchedule', 'typo': '/accept-ru|-adoption$'},
         'backup.holdfast.dev/runs-jobs': {'kinds': 'ServiceAccount', 'typo': '/runs|jobs$'},
         'holdfast.dev/adopt': {'kinds': '', 'typo': '/ad|pt$'},
+        'holdfast.dev/delete-data': {'kinds': 'Namespace', 'typo': '/delet|-data$'},
         'holdfast.dev/previous-cluster': {'kinds': 'GarageCluster, NatsConnection, HoldfastBackupSchedule', 'typo': '/previous|-cluster$'},
         'holdfast.dev/reclaim': {'kinds': '', 'typo': '/rec|aim$'},
         'holdfast.dev/verify': {'kinds': 'GarageCluster, NatsCluster', 'typo': '/ver|ify$'},

@@ -745,6 +745,11 @@ spec:
                 maxItems: 4
                 type: array
                 x-kubernetes-list-type: atomic
+              neverWritable:
+                description: |-
+                  neverWritable is true if the operator created the bucket, and has never seen an object in it or a key that may
+                  write to it. This field is internal.
+                type: boolean
               observedGeneration:
                 description: observedGeneration is the generation that the status
                   describes.

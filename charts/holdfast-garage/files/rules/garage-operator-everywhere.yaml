@@ -19,3 +19,7 @@
 - apiGroups: [garage.rajsingh.info]
   resources: [garagebuckets, garagekeys]
   verbs: [attest]
+# The record of an unrevoked key stays while a volume of its cluster is retained.
+- apiGroups: [""]
+  resources: [persistentvolumes]
+  verbs: [list]

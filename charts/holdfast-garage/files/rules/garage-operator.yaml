@@ -20,7 +20,7 @@
   verbs: [get, list, watch, patch]
 # Cancels a waiting deletion when the manifest is applied again.
 - apiGroups: [garage.rajsingh.info]
-  resources: [garagebuckets, garageadmintokens]
+  resources: [garageclusters, garagebuckets, garagekeys, garageadmintokens]
   verbs: [create]
 - apiGroups: [garage.rajsingh.info]
   resources: [garagereferencegrants]

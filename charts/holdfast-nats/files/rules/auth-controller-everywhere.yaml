@@ -7,3 +7,7 @@
 - apiGroups: [auth.nats.mikluko.io]
   resources: [natsaccounts, natsusers]
   verbs: [attest]
+# The record of an unrevoked key stays while a volume of its cluster is retained.
+- apiGroups: [""]
+  resources: [persistentvolumes]
+  verbs: [list]

@@ -2,14 +2,13 @@
 - apiGroups: [auth.nats.mikluko.io]
   resources: [natsoperators, natssystemaccounts, natsaccounts, natsusers]
   verbs: [get, list, watch]
-# Adds and removes finalizers.
+# patch manages the finalizers. create cancels a waiting deletion when the manifest is applied again.
 - apiGroups: [auth.nats.mikluko.io]
-  resources: [natsaccounts, natsusers]
-  verbs: [patch]
-# Creates a NatsAccount again when its waiting deletion is cancelled.
-- apiGroups: [auth.nats.mikluko.io]
-  resources: [natsaccounts]
-  verbs: [create]
+  resources: [natsoperators, natssystemaccounts, natsaccounts, natsusers]
+  verbs: [patch, create]
+- apiGroups: [nats.mikluko.io]
+  resources: [natsconnections]
+  verbs: [get, patch, create]
 - apiGroups: [auth.nats.mikluko.io]
   resources: [natsoperators/status, natssystemaccounts/status, natsaccounts/status, natsusers/status]
   verbs: [update]
@@ -31,6 +30,10 @@
 - apiGroups: [""]
   resources: [namespaces]
   verbs: [get]
+# The record of an unrevoked key ends when nothing is left of its NatsCluster.
+- apiGroups: [""]
+  resources: [pods, persistentvolumeclaims]
+  verbs: [list]
 - apiGroups: [events.k8s.io]
   resources: [events]
   verbs: [create, patch]

@@ -3,6 +3,10 @@
 - apiGroups: [jetstream.nats.mikluko.io]
   resources: [natsstreams, natsconsumers, natskeyvalues, natsobjectstores]
   verbs: [get, list, watch, patch]
+# Cancels a waiting deletion when the manifest is applied again.
+- apiGroups: [jetstream.nats.mikluko.io]
+  resources: [natsstreams, natsconsumers, natskeyvalues, natsobjectstores]
+  verbs: [create]
 - apiGroups: [jetstream.nats.mikluko.io]
   resources: [natsstreams/status, natsconsumers/status, natskeyvalues/status, natsobjectstores/status]
   verbs: [update]

@@ -7,6 +7,9 @@
 {{- with $.Values.commonLabels }}
 {{- $text = replace "\nmetadata:\n" (printf "\nmetadata:\n  labels: %s\n" (toJson .)) $text }}
 {{- end }}
+{{- if $.Values.policies.allowNamespaceDeletion }}
+{{- $text = replace `"false" # policies.allowNamespaceDeletion` `"true"` $text }}
+{{- end }}
 {{ $text }}
 {{- end }}
 {{- end }}

@@ -51,6 +51,8 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 			Finalizer:    v1beta1.FinalizerAdminToken,
 			ReadyReason:  v1beta1.ReasonSynced,
 			ReadyMessage: "The GarageCluster refers to the token's Secret.",
+
+			PendingAnnotation: v1beta1.AnnotationDeletionPending,
 		},
 		Sync:     sync,
 		Finalize: finalize,
@@ -233,5 +235,5 @@ func cancelDeletion(ctx context.Context, s *managed.Session, token *v1beta1.Gara
 	if err != nil {
 		return err
 	}
-	return s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending, secret)
+	return s.CancelDeletion(ctx, secret)
 }

@@ -77,6 +77,8 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 			Finalizer:    v1beta1.FinalizerBucket,
 			ReadyReason:  v1beta1.ReasonSynced,
 			ReadyMessage: "The bucket matches the spec.",
+
+			PendingAnnotation: v1beta1.AnnotationDeletionPending,
 		},
 		Sync:     syncWithRoute,
 		Finalize: finalizeWithRoute,
@@ -222,25 +224,18 @@ func (s *syncer) finalize(ctx context.Context) error {
 		return nil
 	}
 
-	// A cancellation comes first, because the bucket may have become empty since the request. It must also be
-	// possible from before the first object is deleted.
-	if isCancellable(bucket) || bucket.Spec.DeleteContents {
-		if err := s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending); err != nil {
+	// A cancellation must be possible from before the first object is deleted.
+	if bucket.Spec.DeleteContents {
+		if err := s.AllowCancellation(ctx); err != nil {
 			return err
 		}
-		return s.deleteIfHeld(ctx)
 	}
 
-	deleteErr := s.deleteIfHeld(ctx)
-	if deleteErr == nil {
-		return nil
-	}
-
-	// The deletion has to wait. From now on, applying the manifest again must cancel it.
-	if err := s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending); err != nil {
+	// It comes first, because the bucket may have become empty since the request.
+	if err := s.CancelDeletion(ctx); err != nil {
 		return err
 	}
-	return deleteErr
+	return s.deleteIfHeld(ctx)
 }
 
 // deleteIfHeld deletes the bucket, unless another resource holds it or the cluster is gone.

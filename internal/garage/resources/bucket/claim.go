@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -13,7 +14,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
-	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -21,6 +21,9 @@ import (
 
 // gateHandover waits for the user's consent to take a bucket from an installation with another owner ID.
 var gateHandover = wait.Gate{Name: "BucketHandover", Reason: v1beta1.ReasonBucketConflict}
+
+// gateFormerTeam waits for the cluster's owner to give a former team's bucket to the namespace that now has its name.
+var gateFormerTeam = wait.Gate{Name: "FormerTeamsBucketGranted", Reason: v1beta1.ReasonFormerTeam}
 
 // ensureBucket reads, reclaims, adopts or creates the bucket.
 func (s *syncer) ensureBucket(ctx context.Context) error {
@@ -34,7 +37,7 @@ func (s *syncer) ensureBucket(ctx context.Context) error {
 			return err
 		}
 		if found {
-			return s.hold(ctx)
+			return s.holdOrCreate(ctx)
 		}
 		return s.create(ctx)
 	}
@@ -54,6 +57,33 @@ func (s *syncer) ensureBucket(ctx context.Context) error {
 		return err
 	}
 	return s.hold(ctx)
+}
+
+// holdOrCreate reclaims the observed bucket. If a former team has left that under another name, it creates a new one.
+func (s *syncer) holdOrCreate(ctx context.Context) error {
+	err := s.hold(ctx)
+	if resource.ReasonOf(err) != gateFormerTeam.Reason || slices.Contains(s.observed.GlobalAliases, s.alias()) {
+		return err
+	}
+	s.observed = adminapi.Bucket{}
+	return s.create(ctx)
+}
+
+// checkFormerTeam returns a Problem if the observed bucket is from a former team, and the cluster's owner has not
+// given it to this namespace.
+func (s *syncer) checkFormerTeam(ctx context.Context) error {
+	id := s.observed.ID
+	marked := time.Unix(marker.OfBucket(s.observed).Serial, 0)
+	isWithheld, err := s.IsWithheld(ctx, v1beta1.KindGarageBucket, id, marked)
+	if err != nil || !isWithheld {
+		return err
+	}
+
+	return resource.Blocked(gateFormerTeam.Closed(
+		"The bucket belongs to a former team, whose namespace of this name was deleted while it had no grant.")).With(
+		wait.Do(fmt.Sprintf("To take over its objects, have {kind: GarageBucket, name: %q} added to spec.to of the "+
+			"GarageReferenceGrant in namespace %s", id, s.Target.Cluster.Namespace)),
+		wait.EditSpec("For an empty bucket, set another spec.globalAlias"))
 }
 
 // find reads the bucket with the GarageBucket's identity, if a list that is newer than the given time has one. A
@@ -117,6 +147,10 @@ func (s *syncer) hold(ctx context.Context) error {
 		return refusal
 	}
 
+	if err := s.checkFormerTeam(ctx); err != nil {
+		return err
+	}
+
 	// Package orphan may be turning off the website of the previous holder.
 	unlock := s.Inventory.TryLock(s.observed.ID)
 	if unlock == nil {
@@ -151,6 +185,7 @@ func restoreJournal(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) {
 	status.ManagedSettings = marked.Settings()
 	status.ManagedGlobalAliases = marked.Aliases(observed)
 	status.BlockedSettings = nil
+	status.NeverWritable = nil
 	for _, setting := range declaredSettings(bucket.Spec) {
 		status.BlockedSettings = append(status.BlockedSettings, fingerprint(bucket.Spec, setting))
 	}
@@ -208,34 +243,6 @@ func (s *syncer) isLeftover() bool {
 func (s *syncer) findReplacement(ctx context.Context) (bool, error) {
 	found, err := s.find(ctx, s.Inventory.LastMarked(s.Identity()))
 	return found && (s.bucket.Spec.BucketID == "" || slices.Contains(s.observed.GlobalAliases, s.alias())), err
-}
-
-// replaceMissing handles a bucket in the status that no longer exists. It reclaims a restored bucket, recreates one
-// that was empty, and otherwise reports the loss.
-func (s *syncer) replaceMissing(ctx context.Context, id string) error {
-	// The status may be older than the bucket that replaced this one.
-	found, err := s.findReplacement(ctx)
-	if err != nil {
-		return err
-	}
-	if found && !s.isLeftover() {
-		return s.hold(ctx)
-	}
-
-	if !policy.RecreatesBucket(s.bucket) {
-		return resource.Stalled(v1beta1.ReasonBucketMissing, "Bucket %s no longer exists in Garage.", id).
-			With(wait.Do("Restore it from a backup"),
-				wait.Do("For a new, empty bucket, delete this GarageBucket and create it again without spec.bucketId"))
-	}
-
-	s.bucket.Status = v1beta1.GarageBucketStatus{ResourceStatus: s.bucket.Status.ResourceStatus}
-	if err := s.SaveStatus(ctx); err != nil {
-		return err
-	}
-
-	s.Events.Warning(s.bucket, nil, v1beta1.ReasonBucketMissing, "Recreate",
-		"Bucket "+id+" no longer exists in Garage. It was empty at the last check, so it is created again.")
-	return s.create(ctx)
 }
 
 // adopt starts to manage the bucket in spec.bucketId. A bucket with the GarageBucket's own identity needs no grant.

@@ -40,6 +40,7 @@ func (s *syncer) fillStatus() {
 	}).DeepCopy()
 	status.IncompleteUploads = max(observed.Uploads, 0)
 	status.IncompleteUploadBytes = max(observed.UploadBytes, 0)
+	s.noteWriters()
 	s.reportQuota()
 	status.WebsiteEnabled = new(observed.Website.Enabled)
 	status.WebsiteURL = ""

@@ -77,6 +77,10 @@ func sync(ctx context.Context, s *managed.Session, grant *v1beta1.GarageReferenc
 		}
 	}
 
+	if len(grant.Spec.To) == 0 {
+		message += " Without spec.to it shares every GarageBucket, and cannot be created again. Its equivalent is to: " +
+			v1beta1.ImplicitGrantTargets
+	}
 	s.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonSynced, message)
 	return nil
 }

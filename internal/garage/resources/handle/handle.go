@@ -39,13 +39,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/bucket"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
-	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
 	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/leader"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -137,7 +138,8 @@ func (r reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageCluste
 		err = r.protect(ctx, cluster)
 		out = outcome.Retry(r.ResyncPeriod, "the token may change")
 	case cluster.DeletionTimestamp != nil &&
-		policy.HoldsHandle(users, r.Clock.Since(cluster.DeletionTimestamp.Time), r.Clock.Since(started)):
+		pendingrevocation.Holds(users, r.Clock.Since(cluster.DeletionTimestamp.Time), r.Clock.Since(started)):
+		err = r.canceller().Mark(ctx, cluster)
 		out = outcome.Retry(revocationPoll, "keys are being revoked")
 	case protected:
 		err = r.release(ctx, cluster)
@@ -153,17 +155,28 @@ func (r reconciler) release(ctx context.Context, cluster *v1beta2.GarageCluster)
 	if err := r.deleteCopy(ctx, client.ObjectKeyFromObject(cluster)); err != nil {
 		return err
 	}
-	return client.IgnoreNotFound(r.edit(ctx, cluster, controllerutil.RemoveFinalizer))
+	return r.canceller().Release(ctx, r.Live, cluster)
+}
+
+func (r reconciler) canceller() canceldeletion.Canceller {
+	return canceldeletion.Canceller{
+		Client:     r.Client,
+		Events:     r.Events,
+		Finalizer:  finalizer,
+		Annotation: v1beta1.AnnotationDeletionPending,
+	}
 }
 
 // listUsers returns the resources that need the GarageCluster for their deletion.
-func (r reconciler) listUsers(ctx context.Context, cluster *v1beta2.GarageCluster) ([]policy.HandleUser, error) {
+func (r reconciler) listUsers(
+	ctx context.Context, cluster *v1beta2.GarageCluster,
+) ([]pendingrevocation.Dependent, error) {
 	var (
 		keys      v1beta1.GarageKeyList
 		tokens    v1beta1.GarageAdminTokenList
 		buckets   v1beta1.GarageBucketList
 		namespace corev1.Namespace
-		users     []policy.HandleUser
+		users     []pendingrevocation.Dependent
 	)
 
 	keysErr := r.Client.List(ctx, &keys, client.UnsafeDisableDeepCopy)
@@ -183,7 +196,7 @@ func (r reconciler) listUsers(ctx context.Context, cluster *v1beta2.GarageCluste
 		}
 		if uses[name] && controllerutil.ContainsFinalizer(user, userFinalizer) {
 			terminating := namespace.DeletionTimestamp != nil && user.GetNamespace() == cluster.Namespace
-			users = append(users, policy.HandleUser{
+			users = append(users, pendingrevocation.Dependent{
 				Deleted: user.GetDeletionTimestamp() != nil || terminating,
 				Blocked: isBlocked(user, cluster),
 			})

@@ -80,6 +80,8 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 			Finalizer:    v1beta1.FinalizerKey,
 			ReadyReason:  v1beta1.ReasonSynced,
 			ReadyMessage: "The key and its Secret match the spec.",
+
+			PendingAnnotation: v1beta1.AnnotationDeletionPending,
 		},
 		Sync:     sync,
 		Finalize: finalize,

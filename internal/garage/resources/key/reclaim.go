@@ -107,11 +107,33 @@ func withIdentity(all []adminapi.Key, identity owner.Identity, spec v1beta1.Gara
 	return own
 }
 
+// withoutFormerTeams leaves out the generated keys of a former team, which may still have permissions on its buckets.
+// The GarageKey gets a new key instead. Whoever imports a key has its secret already.
+func (e editor) withoutFormerTeams(ctx context.Context, keys []adminapi.Key) (own []adminapi.Key, err error) {
+	for _, key := range keys {
+		isWithheld := false
+		if marked := marker.OfKey(key); !marked.Imported && marked.Holder != e.Holder() {
+			isWithheld, err = e.IsWithheld(ctx, v1beta1.KindGarageKey, key.ID, key.Created)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if !isWithheld {
+			own = append(own, key)
+		}
+	}
+	return own, nil
+}
+
 // findOwn returns the listed key that the GarageKey would reclaim, or the zero value. A Secret only chooses between
 // several keys with the identity. The list is newer than the given time.
 func (e editor) findOwn(ctx context.Context, inSecret string, after time.Time) (adminapi.Key, error) {
 	all, err := e.Inventory.Keys(ctx, e.Garage, after)
-	own := withIdentity(all, e.Identity(), e.key.Spec)
+	own, unchecked := e.withoutFormerTeams(ctx, withIdentity(all, e.Identity(), e.key.Spec))
+	if unchecked != nil {
+		return adminapi.Key{}, unchecked
+	}
+
 	id := marker.Current(own, inSecret)
 	if id != "" && e.key.Spec.ImportKey != nil {
 		id, _, err = e.readImport(ctx)

@@ -47,7 +47,7 @@ type Services struct {
 	Buckets   *Observations[adminapi.Bucket]
 	Keys      *Observations[adminapi.Key]
 	Inventory *Inventory
-	Unrevoked pendingrevocation.Recorder
+	Unrevoked *pendingrevocation.Tracker
 }
 
 // An Object is a custom resource that this package can reconcile.
@@ -81,7 +81,7 @@ var eventRules = events.Rules{
 		v1beta1.ReasonAdoptionBlocked, v1beta1.ReasonDisplaced, v1beta1.ReasonEndpointUnverified,
 		v1beta1.ReasonHostnameConflict, v1beta2.ReasonExposureFailed,
 		v1beta1.ReasonGrantLimitExceeded, owner.ReasonOwnedByOtherCluster, v1beta1.ReasonNoBucketMatched,
-		v1beta1.ReasonQuotaNearlyReached, v1beta1.ReasonQuotaReached, v1beta1.ReasonPartlyDeleted,
+		v1beta1.ReasonQuotaNearlyReached, v1beta1.ReasonQuotaReached, v1beta1.ReasonPartlyDeleted, v1beta1.ReasonFormerTeam,
 	},
 }
 

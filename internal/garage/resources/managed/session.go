@@ -122,6 +122,9 @@ func (s *Session) RecordUnrevoked(
 	return s.Unrevoked.Record(ctx, s.Unrevocable(id, holder, cluster, cause))
 }
 
+// ServerName returns how a record of an unrevoked credential names a GarageCluster.
+func ServerName(cluster client.ObjectKey) string { return "GarageCluster " + cluster.String() }
+
 // Unrevocable returns the record that RecordUnrevoked writes.
 func (s *Session) Unrevocable(
 	id, holder string, cluster v1beta1.ObjectReference, cause string,
@@ -132,7 +135,7 @@ func (s *Session) Unrevocable(
 		Name:      s.object.GetName(),
 		ID:        id,
 		Holder:    holder,
-		Server:    "GarageCluster " + Locate(s.object, cluster).String(),
+		Server:    ServerName(Locate(s.object, cluster)),
 		Cause:     cause,
 	}
 }

@@ -59,6 +59,10 @@ const (
 
 // Setup registers the reconciler with the manager.
 func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
+	if err := mgr.Add(env.Unrevoked); err != nil {
+		return err
+	}
+
 	r := &reconciler{Env: env}
 	type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 	requestLists := func(ctx context.Context, namespace string, into queue) {
@@ -128,6 +132,7 @@ type memory struct {
 // Reconcile revokes the orphans of one GarageCluster.
 func (r *reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageCluster) (reconcile.Result, error) {
 	name := client.ObjectKeyFromObject(cluster)
+	r.noteHome(ctx, cluster)
 	if isAlias(cluster) || cluster.DeletionTimestamp != nil {
 		return reconcile.Result{}, nil
 	}

@@ -7,6 +7,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 )
 
 // DeletesBucket reports whether finalizing the GarageBucket deletes its bucket. managers are all GarageBuckets with the
@@ -19,11 +20,15 @@ func DeletesBucket(bucket *v1beta1.GarageBucket, managers []v1beta1.GarageBucket
 	return bucket.Status.BucketID != "" && !keeps(*bucket) && !slices.ContainsFunc(managers, keeps)
 }
 
-// RecreatesBucket reports whether a bucket that disappeared from Garage is created again. An empty replacement for a
-// bucket that had objects would hide the loss.
-func RecreatesBucket(bucket *v1beta1.GarageBucket) bool {
-	usage := ptr.Deref(bucket.Status.QuotaUsage, v1beta1.QuotaUsage{})
-	return bucket.Spec.BucketID == "" && ptr.Deref(usage.ObjectCount, 0) == 0
+// WasNeverWritable reports whether a bucket that disappeared from Garage cannot have had objects. A count of zero does
+// not show that, because it is minutes old. keys may have been given access since the GarageBucket's last status.
+func WasNeverWritable(bucket *v1beta1.GarageBucket, keys []v1beta1.GarageKey) bool {
+	mayWrite := func(key v1beta1.GarageKey) bool {
+		granted := AccessOf(key.Status.ManagedGrants...)[bucket.Status.BucketID]
+		return granted.Write || granted.Owner
+	}
+	isCurrent := bucket.Status.OwnerUID == marker.Holder(bucket) // a restored status is as old as its backup
+	return ptr.Deref(bucket.Status.NeverWritable, false) && isCurrent && !slices.ContainsFunc(keys, mayWrite)
 }
 
 const defaultOverlap = time.Hour
@@ -56,26 +61,4 @@ func OverlapStart(spec v1beta1.GarageKeySpec, expiration, now time.Time) time.Ti
 		return time.Time{}
 	}
 	return start
-}
-
-// A HandleUser is an object that needs a GarageCluster with connectTo for its own deletion.
-type HandleUser struct {
-	// Deleted is true if the object or its namespace is being deleted. Blocked is true if the deletion has failed.
-	Deleted, Blocked bool
-}
-
-const (
-	// handleGrace lets one command or commit delete a GarageCluster and then its GarageKeys.
-	handleGrace = 5 * time.Second
-	// handlePatience bounds the wait for a server that does not answer. The keys are then reported as unrevoked.
-	handlePatience = 5 * time.Minute
-)
-
-// HoldsHandle reports whether a deleted GarageCluster with connectTo must stay for its users. deleted is the time since
-// its deletion, and running is the time since the operator started.
-func HoldsHandle(users []HandleUser, deleted, running time.Duration) bool {
-	return slices.ContainsFunc(users, func(user HandleUser) bool {
-		isGivenUp := user.Blocked && min(deleted, running) >= handlePatience
-		return deleted < handleGrace || (user.Deleted && !isGivenUp)
-	})
 }

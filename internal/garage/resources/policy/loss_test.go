@@ -104,33 +104,6 @@ func TestSuspensionKeepsTheExpiry(t *testing.T) {
 	}
 }
 
-func TestHoldsHandle(t *testing.T) {
-	const (
-		soon  = time.Second
-		later = time.Minute
-		long  = time.Hour
-	)
-	deleted := []HandleUser{{}, {Deleted: true}}
-	blocked := []HandleUser{{Deleted: true, Blocked: true}}
-	for name, c := range map[string]struct {
-		users            []HandleUser
-		deleted, running time.Duration
-		want             bool
-	}{
-		"unused":                {users: nil, deleted: soon, running: long, want: false},
-		"keys may follow":       {users: []HandleUser{{}}, deleted: soon, running: long, want: true},
-		"keys stay":             {users: []HandleUser{{}}, deleted: later, running: long, want: false},
-		"key not tried yet":     {users: deleted, deleted: long, running: long, want: true},
-		"brief outage":          {users: blocked, deleted: later, running: long, want: true},
-		"long outage":           {users: blocked, deleted: long, running: long, want: false},
-		"the operator was down": {users: blocked, deleted: long, running: soon, want: true},
-	} {
-		if got := HoldsHandle(c.users, c.deleted, c.running); got != c.want {
-			t.Errorf("%s: got %t", name, got)
-		}
-	}
-}
-
 func TestExpiryLoss(t *testing.T) {
 	type rules = []adminapi.LifecycleRule
 	rule := func(status, prefix string, days, abort int64, date string) rules {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 )
 
 func TestAllows(t *testing.T) {
@@ -150,13 +151,31 @@ func TestDeletesBucket(t *testing.T) {
 	}
 }
 
-func TestRecreatesOnlyOwnEmptyBuckets(t *testing.T) {
-	var empty, adopted, used v1beta1.GarageBucket
-	adopted.Spec.BucketID = "1"
-	used.Status.QuotaUsage = &v1beta1.QuotaUsage{ObjectCount: new(int64(1))}
-	for bucket, want := range map[*v1beta1.GarageBucket]bool{&empty: true, &adopted: false, &used: false} {
-		if RecreatesBucket(bucket) != want {
-			t.Errorf("%+v: want %t", bucket, want)
+func TestWasNeverWritable(t *testing.T) {
+	fresh := v1beta1.GarageBucket{ObjectMeta: metav1.ObjectMeta{UID: "12345678-9"}}
+	fresh.Status = v1beta1.GarageBucketStatus{BucketID: "1", OwnerUID: marker.Holder(&fresh), NeverWritable: new(true)}
+	countedEmpty := fresh
+	countedEmpty.Status.NeverWritable = nil
+	countedEmpty.Status.QuotaUsage = &v1beta1.QuotaUsage{ObjectCount: new(int64(0))}
+	restored := fresh
+	restored.UID = "87654321-9"
+
+	for name, c := range map[string]struct {
+		bucket  v1beta1.GarageBucket
+		granted v1beta1.Permissions
+		want    bool
+	}{
+		"only a reader":     {bucket: fresh, granted: v1beta1.Permissions{Read: true}, want: true},
+		"a new writer":      {bucket: fresh, granted: v1beta1.Permissions{Write: true}},
+		"a count of zero":   {bucket: countedEmpty},
+		"a restored status": {bucket: restored},
+	} {
+		access := Access{}
+		access.Add("1", c.granted)
+		keys := []v1beta1.GarageKey{{Status: v1beta1.GarageKeyStatus{ManagedGrants: access.List()}}}
+
+		if got := WasNeverWritable(&c.bucket, keys); got != c.want {
+			t.Errorf("%s: WasNeverWritable = %t, want %t", name, got, c.want)
 		}
 	}
 }

@@ -211,6 +211,9 @@ func (p *Pool) attempt(
 
 	if err != nil {
 		e.err = dialError(err, e.conn != nil)
+		if isRefusedLogin(err) {
+			e.err = refusedLoginError{e.err}
+		}
 		e.end()
 	} else {
 		e.conn = conn
@@ -288,6 +291,17 @@ func isLeafOnly(err error) bool {
 
 func isRefusedLogin(err error) bool {
 	return err != nil && strings.Contains(strings.ToLower(err.Error()), nats.AUTHORIZATION_ERR)
+}
+
+// A refusedLoginError wraps the problem of an attempt whose credentials a server has refused.
+type refusedLoginError struct{ error }
+
+func (e refusedLoginError) Unwrap() error { return e.error }
+
+// WasLoginRefused reports whether an error of the Pool means that a server answered and refused the credentials.
+func WasLoginRefused(err error) bool {
+	_, isRefused := errors.AsType[refusedLoginError](err)
+	return isRefused
 }
 
 // dialError turns the error of an attempt into a problem with a stable message.

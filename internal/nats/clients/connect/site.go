@@ -88,6 +88,35 @@ func NamesOnlyMissingClusters(ctx context.Context, cache, live client.Reader, na
 	})
 }
 
+// SoleCluster returns the NatsCluster that runs every server of a NatsConnection and shares its accounts with no other
+// servers. The key is empty if there is none. With an error, it is the NatsCluster that could not be read.
+func SoleCluster(ctx context.Context, cache, live client.Reader, name client.ObjectKey) (client.ObjectKey, error) {
+	connection := &natsv1beta1.NatsConnection{}
+	if err := cache.Get(ctx, name, connection); err != nil {
+		return client.ObjectKey{}, err
+	}
+
+	key, isLocal := ClusterOf(connection)
+	isSame := func(url string) bool {
+		other, _ := clusterAt(url)
+		return other == key
+	}
+	if !isLocal || !lists.All(Servers(connection), isSame) {
+		return client.ObjectKey{}, nil
+	}
+
+	cluster, err := readCluster(ctx, live, key)
+	if err == nil && !isIsolated(cluster) {
+		return client.ObjectKey{}, nil
+	}
+	return key, err
+}
+
+func isIsolated(cluster *unstructured.Unstructured) bool {
+	spec, _ := cluster.Object["spec"].(map[string]any)
+	return spec["gateway"] == nil && spec["leafRemotes"] == nil
+}
+
 func readCluster(ctx context.Context, live client.Reader, key client.ObjectKey) (*unstructured.Unstructured, error) {
 	cluster := &unstructured.Unstructured{} // the kind may not be installed
 	cluster.SetGroupVersionKind(clusterv1beta1.GroupVersion.WithKind(clusterv1beta1.KindNatsCluster))
@@ -109,8 +138,6 @@ func runsAlone(ctx context.Context, live client.Reader, url, domain string) (boo
 		return false, err
 	}
 
-	spec, _ := cluster.Object["spec"].(map[string]any)
-	own, _, _ := unstructured.NestedString(spec, "jetstream", "domain")
-	isolated := spec["gateway"] == nil && spec["leafRemotes"] == nil
-	return isolated && (domain == "" || domain == own), nil
+	own, _, _ := unstructured.NestedString(cluster.Object, "spec", "jetstream", "domain")
+	return isIsolated(cluster) && (domain == "" || domain == own), nil
 }

@@ -92,7 +92,12 @@ func TearDown(ctx context.Context, env step.Env, key client.ObjectKey) outcome.O
 		}
 
 		plan := Decide(in)
+		isCancelled, err := followApply(ctx, env, seen.Objects.Cluster, plan)
 		switch {
+		case err != nil:
+			return step.Fail(seen.Objects.Cluster, err)
+		case isCancelled:
+			return outcome.Continue()
 		case plan.Action == nil && in.Cluster == nil && len(plan.Stopping) == 0:
 			return outcome.Continue() // watches report any later change to the nodes
 		case plan.Action == nil:

@@ -45,15 +45,14 @@ func Cancel(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) out
 		Annotation: v1beta1.AnnotationDeletionPending,
 	}
 
-	requested, err := canceller.PollRequest(ctx, cluster)
-	if err != nil {
+	if err := canceller.Mark(ctx, cluster); err != nil {
 		return step.Fail(cluster, err)
 	}
-	if !requested {
+	if !canceller.IsRequested(cluster) {
 		return outcome.Continue()
 	}
 
-	err = canceller.Check(ctx, cluster)
+	err := canceller.Check(ctx, cluster)
 	if apply.IsRefusal(err) {
 		return outcome.Continue().With(gateCancelled.Closedf(
 			"The deletion cannot be cancelled. Creating the NatsCluster was refused: %v", err).With(

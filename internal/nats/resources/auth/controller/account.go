@@ -134,6 +134,10 @@ func (a *accountRun) listUsers(ctx context.Context) error {
 	a.Requests = nil
 	for i := range a.users.Items {
 		user := &a.users.Items[i]
+		if isNeeded, err := a.isNeededLogin(ctx, user, a.Account); isNeeded || err != nil {
+			user.DeletionTimestamp = nil // the list has its own copy of this field
+		}
+
 		_, checked := denied[user.Namespace]
 		if !checked && (user.Status.PublicKey != "" || a.history.hasUser(user)) {
 			denied[user.Namespace] = a.hasLostGrant(ctx, user)

@@ -92,7 +92,7 @@ func (a *accountRun) awaitStreams(ctx context.Context, remains error) error {
 	// This creates the account again if its manifest was applied, and then returns a Skip. It follows sync, so the
 	// account's record has every revocation.
 	if !isDeleting(namespace) {
-		if err := a.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending); err != nil {
+		if err := a.CancelDeletion(ctx); err != nil {
 			return err
 		}
 	}
@@ -110,7 +110,8 @@ func (a *accountRun) acceptAccessLoss() consent.Consent {
 }
 
 // checkDeletion returns a problem if the deletion must wait for streams, and reports whether it found none. An account
-// without its NatsOperator, grant or servers cannot be checked, so it does not wait. Neither does a displaced one.
+// without its NatsOperator, grant or servers cannot be checked, so it does not wait. Neither does a displaced one,
+// or one that must be removed before the controller loses its way to the servers.
 func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) {
 	if a.acceptAccessLoss().Given() || !a.WasPushed() || !a.hasServers(ctx, a.Operator()) {
 		return false, nil
@@ -118,7 +119,7 @@ func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) 
 	if err := refs.Resolve(ctx, a.Client, a.Object, a.Operator(), &a.operator); err != nil {
 		return false, resource.IgnoreProblem(err)
 	}
-	if a.isRemovalRecorded() {
+	if a.isRemovalRecorded() || a.isLeaving(ctx, &a.operator) {
 		return false, nil
 	}
 	if displaced := a.refreshHolder(ctx); displaced {

@@ -78,6 +78,9 @@ func (a *accountRun) submitRemoval(ctx context.Context, entry v1beta1.DeletedAcc
 		return resource.IgnoreProblem(own.refusal)
 	case own.unrecorded != nil || errors.Is(err, claims.ErrSameSecond):
 		return cmp.Or(own.unrecorded, err)
+	case err != nil && a.mustRetryRemoval(ctx, err):
+		return resource.Waiting(v1beta1.ReasonDistributing, "Waiting for every server to confirm the removal. %v", err).
+			With(a.Operator().Inspect(v1beta1.ConditionConnected)).After(prerequisitePoll)
 	case err == nil || resource.ReasonOf(err) == v1beta1.ReasonServersBehind:
 		return nil
 	case resource.ReasonOf(err) == v1beta1.ReasonSystemConnectionChanged:
@@ -85,6 +88,18 @@ func (a *accountRun) submitRemoval(ctx context.Context, entry v1beta1.DeletedAcc
 	default:
 		return a.reportValid(ctx, fmt.Sprintf("No server confirmed the removal, which %s retries. %v", a.Operator(), err))
 	}
+}
+
+// mustRetryRemoval reports whether a deleted account must stay after its removal has failed. The NatsOperator normally
+// repeats the request, but a prerequisite that is being deleted stays only as long as the account does.
+func (a *accountRun) mustRetryRemoval(ctx context.Context, failure error) bool {
+	reason := resource.ReasonOf(failure)
+	needsUser := reason == v1beta1.ReasonDisplaced || reason == v1beta1.ReasonSystemConnectionChanged
+	if needsUser || !isDeleting(a.Object) || !a.isLeaving(ctx, &a.operator) {
+		return false
+	}
+	canRevoke, err := a.canRevoke(ctx, &a.operator)
+	return canRevoke || err != nil
 }
 
 // awaitRemoval returns when this reconcile or another one has carried out own.

@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -30,7 +31,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
-	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
@@ -97,6 +97,10 @@ type shared struct {
 	// removals has the accounts that wait for that lock.
 	removals removalQueue
 	lookups  *sharedLookups
+
+	clock clock.PassiveClock
+	// started returns the time of its first call. Time before it does not count as an attempt to revoke.
+	started func() time.Time
 }
 
 // Cached returns the manager's cache options for the kinds that the controller watches.
@@ -134,6 +138,8 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 
 	r := &shared{
 		cache:       env.Client,
+		clock:       env.Clock,
+		started:     sync.OnceValue(env.Clock.Now),
 		expiry:      newExpiryCollector(),
 		quotas:      &quota.Metrics{},
 		quotaChecks: utilcache.NewExpiring(),
@@ -157,13 +163,7 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 	}
 
 	r.histories = newHistoryStore(r.keys, env.Client, r.rosters, cmp.Or(options.OrphanGrace, DefaultOrphanGrace))
-	r.unrevoked = &unrevokedTracker{
-		records: pendingrevocation.Recorder{Client: env.Client, Events: env.Events, Namespace: options.Namespace},
-		cache:   env.Client,
-		live:    env.Live,
-		rosters: r.rosters,
-		period:  retriesPerSweep * env.RetryPeriod,
-	}
+	r.unrevoked = newUnrevokedTracker(env, r.rosters, options.Namespace)
 
 	r.capacity = newStorageChecker(env.Client, r.rosters)
 	for kind := range Cached() {

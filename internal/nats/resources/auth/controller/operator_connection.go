@@ -121,6 +121,7 @@ func (o *operatorRun) reportConnection(ctx context.Context) (err error) {
 		if err := o.recordConnection(ctx, link.servers); err != nil {
 			return err
 		}
+		o.unrevoked.noteHome(ctx, o.operator, link.servers)
 		problem = checkLeftBehind(o.operator, link.servers)
 	}
 

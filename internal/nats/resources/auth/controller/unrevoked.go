@@ -2,55 +2,89 @@ package controller
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
-	"sync/atomic"
-	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/leader"
+	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/resolver"
 )
 
-const (
-	serverPrefix = "the servers of "
-	sweepTimeout = time.Minute
-)
+const serverPrefix = "the servers of "
 
 // An unrevokedTracker records the keys that could not be revoked, and deletes each record when the servers show that
-// the key is revoked or belongs to a resource again. While there is no record, it sends only one request, at its start.
+// the key is revoked or belongs to a resource again, or when nothing is left of their NatsCluster.
 type unrevokedTracker struct {
-	records     pendingrevocation.Recorder
-	cache, live client.Reader
-	rosters     *rosters
-	// period is the interval between two sweeps.
-	period time.Duration
+	*pendingrevocation.Tracker
+	cache   client.Reader
+	rosters *rosters
+}
 
-	idle atomic.Bool
+func newUnrevokedTracker(env resource.Env, rosters *rosters, namespace string) *unrevokedTracker {
+	t := &unrevokedTracker{cache: env.Client, rosters: rosters}
+	t.Tracker = &pendingrevocation.Tracker{
+		Recorder: pendingrevocation.Recorder{Client: env.Client, Events: env.Events, Namespace: namespace},
+		Live:     env.Live,
+		Kinds:    []string{v1beta1.KindNatsAccount, v1beta1.KindNatsUser},
+		Period:   retriesPerSweep * env.RetryPeriod,
+		Cluster: pendingrevocation.ClusterKind{
+			Kind:   clusterv1beta1.GroupVersion.WithKind(clusterv1beta1.KindNatsCluster),
+			Label:  clusterv1beta1.LabelCluster,
+			Record: clusterv1beta1.AnnotationHistory,
+		},
+		NewCheck: func() pendingrevocation.Check {
+			return sweep{unrevokedTracker: t, stored: map[string]resolver.Stored{}, failing: sets.New[refs.ID]()}.isSettled
+		},
+	}
+	return t
+}
+
+func serversOf(id refs.ID) string { return serverPrefix + id.String() }
+
+// noteHome remembers whether one NatsCluster runs all the servers that the NatsOperator's system connection has just
+// reached.
+func (t *unrevokedTracker) noteHome(ctx context.Context, operator *v1beta1.NatsOperator, servers *resolver.Servers) {
+	id := refs.Of(operator)
+	home, err := connect.SoleCluster(ctx, t.cache, t.Live, servers.Connection())
+	isStopping := apierrors.IsNotFound(err) && home == t.HomeOf(serversOf(id))
+	if len(leftBehind(operator, servers)) > 0 || (err != nil && !isStopping) {
+		home = client.ObjectKey{}
+	}
+	t.SetHome(serversOf(id), home)
+	if system := refs.SystemAccountOf(operator); refs.Authorize(ctx, t.cache, operator, system) == nil {
+		t.SetHome(serversOf(system), home)
+	}
 }
 
 // record reports that the servers of parent may still accept a key of the object id.
 func (t *unrevokedTracker) record(
 	ctx context.Context, id refs.ID, key v1beta1.RevokedKey, parent refs.ID, cause string,
 ) error {
-	defer t.idle.Store(false)
-	return t.records.Record(ctx, pendingrevocation.Credential{
+	var home client.ObjectKey
+	account := &v1beta1.NatsAccount{}
+	if parent.Kind == v1beta1.KindNatsAccount && t.cache.Get(ctx, parent.ObjectKey, account) == nil {
+		home = t.HomeOf(serversOf(refs.View(account).Operator()))
+	}
+
+	return t.Record(ctx, pendingrevocation.Credential{
 		Kind:        id.Kind,
 		Namespace:   id.Namespace,
 		Name:        id.Name,
 		ID:          key.PublicKey,
 		IssuedUntil: key.At.Time,
 		Cause:       cause,
-		Server:      serverPrefix + parent.String(),
+		Server:      serversOf(parent),
+		Home:        home,
 	})
 }
 
@@ -59,48 +93,6 @@ func parentOfUnrevoked(record pendingrevocation.Credential) (id refs.ID) {
 	id.Kind, key, _ = strings.Cut(strings.TrimPrefix(record.Server, serverPrefix), " ")
 	id.Namespace, id.Name, _ = strings.Cut(key, "/")
 	return id
-}
-
-// Start sweeps until ctx is done.
-func (t *unrevokedTracker) Start(ctx context.Context) error {
-	for {
-		if wasIdle := t.idle.Swap(true); !wasIdle {
-			var remaining int
-			var err error
-			completed := leader.Act(ctx, func(ctx context.Context) { remaining, err = t.sweepOnce(ctx) })
-			if err != nil && ctx.Err() == nil {
-				log.FromContext(ctx).Error(err, "Cannot review the records of unrevoked keys")
-			}
-			if remaining > 0 || err != nil || !completed {
-				t.idle.Store(false)
-			}
-		}
-
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(t.period):
-		}
-	}
-}
-
-// sweepOnce deletes the records that are settled, and returns the number of the others.
-func (t *unrevokedTracker) sweepOnce(ctx context.Context) (remaining int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
-	defer cancel()
-
-	records, err := t.records.List(ctx, t.live, v1beta1.KindNatsAccount, v1beta1.KindNatsUser)
-	s := sweep{unrevokedTracker: t, stored: map[string]resolver.Stored{}, failing: sets.New[refs.ID]()}
-	for _, record := range records {
-		if !s.isSettled(ctx, record) {
-			remaining++
-			continue
-		}
-		log.FromContext(ctx).Info("Deleting the record of a key that is revoked or in use again", "publicKey", record.ID)
-		resolveErr := t.records.Resolve(ctx, record)
-		err = errors.Join(err, resolveErr)
-	}
-	return remaining, err
 }
 
 // A sweep asks the servers once for each account. Whatever it cannot read counts as not settled.

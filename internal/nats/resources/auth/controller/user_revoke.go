@@ -13,8 +13,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
@@ -25,6 +25,9 @@ import (
 func (u *userRun) finalize(ctx context.Context) error {
 	err := u.loadAccount(ctx)
 	if err == nil {
+		if err := u.awaitOtherRevocations(ctx); err != nil {
+			return err
+		}
 		if handled, err := u.finalizeWithoutJournal(ctx); handled {
 			return err
 		}
@@ -55,11 +58,26 @@ func (u *userRun) finalize(ctx context.Context) error {
 	return u.deleteSecrets(ctx)
 }
 
+// awaitOtherRevocations returns a problem while the controller needs this user's login.
+func (u *userRun) awaitOtherRevocations(ctx context.Context) error {
+	isNeeded, err := u.isNeededLogin(ctx, u.User, u.Account)
+	if err != nil || !isNeeded {
+		return err
+	}
+	return resource.Waiting(v1beta1.ReasonRevoking,
+		"The system connection needs this user until the other deleted users and accounts are revoked.").
+		With(u.Account.Operator().Inspect(v1beta1.ConditionConnected)).After(prerequisitePoll)
+}
+
 // awaitRevocation returns a problem until the journalled keys are revoked and disconnected, or reported as unrevoked.
 func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
 	phase := u.phase(ctx)
 	if phase == revocation.Distributing || phase == revocation.Kicking {
-		if u.locksOutController(ctx) || u.isClusterGone(ctx, u.Account.Operator()) {
+		isLockedOut, isRefused := u.locksOutController(ctx)
+		switch {
+		case isRefused: // the servers closed the connection before they could confirm the revocation
+			phase = revocation.Done
+		case isLockedOut || u.isClusterGone(ctx, u.Account.Operator()):
 			phase = revocation.Abandoned // the account pushes the revocation when the user is created again
 		}
 	}
@@ -85,18 +103,16 @@ func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
 	return err
 }
 
-// locksOutController reports whether the system connection uses this user's Secret and no longer works.
-func (u *userRun) locksOutController(ctx context.Context) bool {
-	key, isFailing := u.failingConnection(ctx, u.Account.Operator())
-	if !isFailing || u.User.Namespace != key.Namespace {
-		return false
+// locksOutController reports whether the system connection uses this user's Secret and no longer works, and whether
+// that is because the servers refuse the login.
+func (u *userRun) locksOutController(ctx context.Context) (isLockedOut, isRefused bool) {
+	id := u.Account.Operator()
+	operator, err := peekOperator(ctx, u.cache, id)
+	if _, isFailing := u.failingConnection(ctx, id); !isFailing || err != nil || !u.isLogin(ctx, u.User, operator) {
+		return false, false
 	}
-	var connection natsv1beta1.NatsConnection
-	if err := u.cache.Get(ctx, key, &connection); err != nil {
-		return false
-	}
-	name := connection.Spec.Credentials.SecretKeyRef.Name
-	return name != "" && name == keys.CredentialsOf(u.User).Name
+	_, failure := u.rosters.servers(ctx, id)
+	return true, connect.WasLoginRefused(failure)
 }
 
 // reportJournal records that servers may still accept the journalled keys.

@@ -87,6 +87,8 @@ func (r *shared) addControllers(
 		Object:    &v1beta1.NatsAccount{},
 		Start:     r.startAccount,
 		Finalizer: v1beta1.FinalizerDelete,
+
+		PendingAnnotation: v1beta1.AnnotationDeletionPending,
 		Forget: func(key client.ObjectKey) {
 			id := refs.ID{Kind: v1beta1.KindNatsAccount, ObjectKey: key}
 			r.expiry.forget(id)
@@ -99,6 +101,8 @@ func (r *shared) addControllers(
 		Start:     r.startUser,
 		Finalizer: v1beta1.FinalizerRevoke,
 		Forget:    func(key client.ObjectKey) { r.expiry.forget(refs.ID{Kind: v1beta1.KindNatsUser, ObjectKey: key}) },
+
+		PendingAnnotation: v1beta1.AnnotationDeletionPending,
 	})
 
 	operatorTrustController := control(&natsv1beta1.NatsOperatorTrust{}, operatorTrusts).
@@ -115,7 +119,8 @@ func (r *shared) addControllers(
 		Start:  startAccountTrust,
 	})
 
-	return errors.Join(operatorErr, systemAccountErr, accountErr, userErr, operatorTrustErr, accountTrustErr)
+	keepersErr := loops.addKeepers(mgr)
+	return errors.Join(operatorErr, systemAccountErr, accountErr, userErr, operatorTrustErr, accountTrustErr, keepersErr)
 }
 
 // loops has what the controllers of all kinds are built from.

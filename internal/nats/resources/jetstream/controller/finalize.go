@@ -16,6 +16,12 @@ func (s *session) finalize(ctx context.Context) error {
 		return nil
 	}
 
+	if !s.isPreview() {
+		if err := s.CancelDeletion(ctx); err != nil {
+			return err
+		}
+	}
+
 	err := s.connect(ctx)
 	if err == nil {
 		err = s.deleteIfOwned(ctx, "the resource is deleted with deletionPolicy Delete")

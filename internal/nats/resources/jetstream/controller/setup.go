@@ -134,6 +134,8 @@ func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Optio
 		EventRules: eventRules,
 		Start:      r.start,
 		Forget:     r.forget,
+
+		PendingAnnotation: v1beta1.AnnotationDeletionPending,
 	})
 
 	// Deletion also changes the generation. The controller's own status and finalizer updates are ignored.

@@ -1,0 +1,59 @@
+# The namespace guard: rejects the deletion of a namespace that has the volumes of Garage servers, unless the namespace
+# has the annotation holdfast.dev/delete-data with its name. The API server evaluates it for each PVC in that namespace.
+#
+# Once no binding has PVCs as its parameters, the API server stops updating its list of them until it restarts
+# (https://github.com/kubernetes/kubernetes/issues/130887). An uninstall therefore keeps both objects.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: namespace-delete.garage.rajsingh.info
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
+spec:
+  failurePolicy: Ignore
+  paramKind: {apiVersion: v1, kind: PersistentVolumeClaim}
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [DELETE]
+      resources: [namespaces]
+  variables:
+  - name: allowAll
+    expression: "false" # policies.allowNamespaceDeletion
+  - name: name
+    expression: oldObject.metadata.name
+  - name: cluster
+    expression: params.metadata.?labels[?'garage.rajsingh.info/cluster'].orValue('')
+  # An existingClaim has the disk record, but no label.
+  - name: hasData
+    expression: variables.cluster != '' || params.metadata.?annotations[?'garage.rajsingh.info/disk-settings'].hasValue()
+  - name: consent
+    expression: oldObject.metadata.?annotations[?'holdfast.dev/delete-data'].orValue('')
+  validations:
+  - expression: |-
+      variables.allowAll || !variables.hasData || variables.consent == variables.name ||
+      has(oldObject.metadata.deletionTimestamp)
+    reason: Forbidden
+    messageExpression: |-
+      'Namespace ' + variables.name + ' has the data of ' +
+      (variables.cluster == '' ? 'a GarageCluster' : 'GarageCluster ' + variables.cluster) +
+      ', for example on PVC ' + params.metadata.name + '. Deleting the namespace deletes all its PVCs and Secrets. ' +
+      (variables.consent == '' ? '' : 'The annotation has no effect unless its value is the name of the namespace. ') +
+      'To delete the data, first run: kubectl annotate namespace ' + variables.name +
+      ' --overwrite holdfast.dev/delete-data=' + variables.name
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: namespace-delete.garage.rajsingh.info
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
+spec:
+  policyName: namespace-delete.garage.rajsingh.info
+  paramRef: {selector: {}, parameterNotFoundAction: Allow}
+  validationActions: [Deny]

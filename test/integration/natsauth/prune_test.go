@@ -1,0 +1,123 @@
+//go:build integration
+
+package natsauth
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// sampleManifests returns the objects of auth-managed.yaml, in their order, with the specs that bootstrap gave them.
+func (l *lab) sampleManifests() (manifests []*unstructured.Unstructured) {
+	for _, object := range env.Samples(l.TB)["auth-managed.yaml"] {
+		manifest := l.Object(object.GetKind(), object.GetName())
+		manifest.Object["spec"] = env.Get(l, object.GetName(), manifest.DeepCopy()).Object["spec"]
+		manifests = append(manifests, manifest)
+	}
+	return manifests
+}
+
+// The servers keep running, as those of a NatsCluster with a stream do.
+func TestPruneEndsAccessAndCanBeUndone(t *testing.T) {
+	for name, scenario := range map[string]struct{ isReversed, namesConnection bool }{
+		"in the order of the file": {namesConnection: true},
+		"in reverse order":         {isReversed: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tier.Exhaustive(t)
+			t.Parallel()
+			l := newLab(t, 1, 1)
+			l.namesConnection = scenario.namesConnection
+			l.start()
+			l.bootstrap()
+			admin := l.credentials("orders-admin")
+			system := l.credentials("cluster-controller")
+			own := l.credentials("auth-controller")
+			conn := l.connect(0, admin)
+			l.addStream(conn, jetstream.FileStorage)
+			manifests := l.sampleManifests()
+			if scenario.isReversed {
+				slices.Reverse(manifests)
+			}
+
+			l.KubectlWith(manifests, "delete", "--timeout="+timeout.String())
+
+			l.awaitLockedOut(conn, admin)
+			l.Must(errors.Join(l.checkRejected(system), l.checkRejected(own)))
+			l.Expect(l.unrevokedKeys()).To(gomega.BeEmpty())
+
+			env.DeployTools["kubectl"](&l.Fixture, manifests...)
+			l.awaitDistributed("orders")
+			l.awaitStream(l.connect(0, l.credentials("orders-admin")))
+			l.Must(l.checkRejected(admin))
+		})
+	}
+}
+
+func TestApplyingAgainCancelsAnAccountsDeletionWithEveryTool(t *testing.T) {
+	for name, apply := range env.DeployTools {
+		t.Run(name, func(t *testing.T) {
+			if name != "kubectl server-side" {
+				tier.Exhaustive(t)
+			}
+			t.Parallel()
+			l := runningLab(t, 1, 1)
+			manifest := l.Build(accountKind, "data", withJetStream, l.operatorRef())
+			apply(&l.Fixture, manifest)
+			l.awaitDistributed("data")
+			owner := l.addUser("owner", "data")
+			l.addStream(l.connect(0, owner), jetstream.FileStorage)
+			deleted := env.Get(l, "data", manifest.DeepCopy())
+			l.Delete(accountKind, "data")
+			l.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
+
+			apply(&l.Fixture, manifest)
+
+			l.AwaitSuccessor(accountKind, deleted)
+			l.awaitDistributed("data")
+			l.awaitStream(l.connect(0, owner))
+			l.Must(unstructured.SetNestedField(manifest.Object, "1h", "spec", "jwtTTL"))
+			apply(&l.Fixture, manifest) // no field conflicts
+		})
+	}
+}
+
+// A revocation is never called off. The resources return when it is complete.
+func TestResourcesThatWaitForARevocationReturnAfterAnApply(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	revoked := l.credentials("shop")
+	manifests := slices.DeleteFunc(l.sampleManifests(), func(manifest *unstructured.Unstructured) bool {
+		return !slices.Contains([]string{"NatsOperator/demo", "NatsSystemAccount/sys", "NatsConnection/auth-controller",
+			"NatsUser/auth-controller", "NatsUser/shop"}, manifest.GetKind()+"/"+manifest.GetName())
+	})
+	l.Must(l.servers[0].Stop())
+
+	l.KubectlWith(manifests, "delete", "--wait=false")
+	var deleted []*unstructured.Unstructured
+	for _, manifest := range manifests {
+		l.Eventually(func() map[string]string { return env.Get(l, manifest.GetName(), manifest.DeepCopy()).GetAnnotations() }).
+			Should(gomega.HaveKey(v1beta1.AnnotationDeletionPending))
+		deleted = append(deleted, env.Get(l, manifest.GetName(), manifest.DeepCopy()))
+	}
+	env.DeployTools["kubectl server-side"](&l.Fixture, manifests...)
+	l.Must(l.servers[0].Start())
+
+	for _, object := range deleted {
+		l.AwaitSuccessor(object.GetKind(), object)
+	}
+	l.connect(0, l.credentials("shop"))
+	l.Must(l.checkRejected(revoked))
+	l.awaitReady(systemKind, "sys", v1beta1.ReasonDistributed)
+	l.Eventually(l.unrevokedKeys).Should(gomega.BeEmpty())
+}
