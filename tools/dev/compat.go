@@ -92,13 +92,14 @@ func (r *repo) compatMatrix(oldestOnly bool) (map[string][]string, error) {
 	return matrix, nil
 }
 
-// checkCompat runs TestSamples and the tests named Test<System>... against one Kubernetes version.
+// checkCompat runs TestSamples, TestNamespaceGuard and the tests named Test<System>... on one Kubernetes version.
 func (r *repo) checkCompat(ctx context.Context, binary, version string, systems []string) error {
 	env, err := r.kubeEnv(ctx, version)
 	if err != nil {
 		return err
 	}
-	args := []string{"-test.v", "-test.timeout=10m", "-test.run=(?i)^Test(Samples|" + strings.Join(systems, "|") + ")"}
+	tests := "(?i)^Test(Samples|NamespaceGuard|" + strings.Join(systems, "|") + ")"
+	args := []string{"-test.v", "-test.timeout=10m", "-test.run=" + tests}
 	if minor, err := strconv.Atoi(strings.Split(version, ".")[1]); err == nil && minor < ratchetingMinor {
 		args = append(args, "-test.skip=Ratchet$")
 	}

@@ -183,7 +183,7 @@ func undeploy(ctx context.Context, r *repo, args []string) error {
 			return err
 		}
 	}
-	fmt.Fprintln(r.out, "CRDs, PVCs and the namespace are kept. To remove them, see docs/install.md.")
+	fmt.Fprintln(r.out, "CRDs, PVCs, the namespace and the namespace guard are kept. To remove them, see docs/install.md.")
 	return nil
 }
 

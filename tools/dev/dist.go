@@ -9,11 +9,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
 const (
 	releasePlatforms    = "linux/amd64,linux/arm64"
+	uninstallFile       = "uninstall.yaml"
 	schemasArchive      = "schemas.tgz"
 	placeholderRegistry = "registry.example.com/holdfast"
 )
@@ -126,6 +128,9 @@ func (r *repo) writeChart(ctx context.Context, op operator, o distOptions, image
 		if err != nil {
 			return err
 		}
+		if m.file == uninstallFile {
+			text = withoutKept(text)
+		}
 		file := filepath.Join(dir, m.file)
 		if err := os.WriteFile(file, []byte(m.header+helmLines.ReplaceAllString(text+"\n", "")), 0o644); err != nil {
 			return err
@@ -157,6 +162,13 @@ func stageChart(from, to, registry string, controllers []controller) error {
 	return os.WriteFile(file, values, 0o644)
 }
 
+// withoutKept removes the objects that helm uninstall would keep, such as the namespace guard.
+func withoutKept(manifests string) string {
+	const separator = "\n---\n"
+	isKept := func(object string) bool { return strings.Contains(object, "helm.sh/resource-policy: keep") }
+	return strings.Join(slices.DeleteFunc(strings.Split(manifests, separator), isKept), separator)
+}
+
 // helmLines matches the comments and labels that would wrongly attribute a plain manifest to Helm.
 var helmLines = regexp.MustCompile(
 	`(?m)^(# Source: .*| +helm\.sh/chart: .*| +app\.kubernetes\.io/managed-by: "?Helm"?)\n`)
@@ -175,7 +187,7 @@ func plainManifests(op operator, namespace string) []plainManifest {
 	if !op.hasCRDs() {
 		return []plainManifest{
 			{file: "install.yaml", kubernetes: op.minKubernetes, header: install},
-			{file: "uninstall.yaml", kubernetes: op.minKubernetes, header: "# For kubectl delete -f. Keeps the namespace.\n"},
+			{file: uninstallFile, kubernetes: op.minKubernetes, header: "# For kubectl delete -f. Keeps the namespace.\n"},
 		}
 	}
 
@@ -191,8 +203,8 @@ func plainManifests(op operator, namespace string) []plainManifest {
 			header: "# For Kubernetes before 1.30, which does not serve ValidatingAdmissionPolicy.\n" + install,
 		},
 		{
-			file: "uninstall.yaml", kubernetes: servesPolicies,
-			header: "# For kubectl delete -f. Removes the operator and keeps the namespace, the CRDs and all data.\n",
+			file: uninstallFile, kubernetes: servesPolicies,
+			header: "# For kubectl delete -f. Removes the operator and keeps the CRDs, the namespace guard and all data.\n",
 		},
 	}
 }

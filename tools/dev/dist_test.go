@@ -39,6 +39,19 @@ func decodeManifests(t *testing.T, file string) []map[string]any {
 	}
 }
 
+// An API server that loses the guard's binding stops updating its list of PVCs.
+func TestUninstallManifestKeepsTheNamespaceGuard(t *testing.T) {
+	const other = "kind: Deployment"
+	for _, group := range []string{"nats.mikluko.io", "garage.rajsingh.info"} {
+		guard, err := os.ReadFile("../../config/admission/" + group + "_namespace-delete.yaml")
+		must(t, err)
+
+		if got := withoutKept(other + "\n---\n" + string(guard)); got != other {
+			t.Errorf("%s: manifest = %q, want only the Deployment", group, got)
+		}
+	}
+}
+
 // The validator is the library that kubeconform uses.
 func TestSchemasAcceptTheSamplesAndRejectATypo(t *testing.T) {
 	box, err := toolbox.New(".", io.Discard)

@@ -37,6 +37,7 @@ cd "$work"
 kubectl create namespace "$namespace"
 cleanup() {
   kubectl annotate natscluster/demo cluster.nats.mikluko.io/force-delete= || true
+  kubectl annotate namespace "$namespace" --overwrite "holdfast.dev/delete-data=$namespace"
   kubectl delete namespace "$namespace" --timeout=5m
 }
 trap 'cleanup; rm -r "$work"' EXIT

@@ -11,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/common"
 )
 
 // A PodSecurity is a Pod Security Standard.
@@ -33,6 +35,16 @@ func (e *Env) CreateNamespace(ctx context.Context, namespace *corev1.Namespace) 
 		return err
 	}
 	return e.Cluster.HardenNamespace(ctx, namespace.Name)
+}
+
+// DeleteNamespace starts the deletion of a namespace with its data, for which the namespace guard needs a consent.
+func (e *Env) DeleteNamespace(ctx context.Context, name string) error {
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, common.AnnotationDeleteData, name)
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	if err := e.Client.Patch(ctx, namespace, client.RawPatch(types.MergePatchType, patch)); err != nil {
+		return err
+	}
+	return e.Client.Delete(ctx, namespace)
 }
 
 // AllowPods relaxes the standard of the test's namespace, for node-local pools and for the Pods of other projects.

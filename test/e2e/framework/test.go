@@ -91,7 +91,7 @@ func (e *Env) removeNamespace(ctx context.Context, system System, namespace *cor
 	if err := e.DeleteClusters(ctx, system, namespace.Name); err != nil {
 		return err
 	}
-	if err := e.Client.Delete(ctx, namespace); client.IgnoreNotFound(err) != nil { // the test may have deleted it
+	if err := e.DeleteNamespace(ctx, namespace.Name); client.IgnoreNotFound(err) != nil { // the test may have deleted it
 		return err
 	}
 	return Until(ctx, 7*time.Minute, "namespace "+namespace.Name+" to be gone", func(ctx context.Context) (bool, string) {

@@ -36,8 +36,13 @@ func TestNamespaceDeletionCompletes(t *testing.T) {
 		f.Fatalf("garage-storage-0 has %d volumes", volumes)
 	}
 
+	unconfirmed := f.Client.Delete(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}})
+	if !apierrors.IsForbidden(unconfirmed) {
+		f.Fatalf("deletion without a consent: error = %v, want a refusal", unconfirmed)
+	}
+
 	started := time.Now()
-	f.Must(f.Client.Delete(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}}))
+	f.Must(f.DeleteNamespace(ctx, f.Namespace))
 
 	f.Must(framework.Until(ctx, 5*time.Minute, "the namespace to be gone with its volumes",
 		func(ctx context.Context) (bool, string) {
@@ -64,7 +69,7 @@ func createSecondNamespace(f *garageenv.Test) string {
 	f.Cleanup(func() {
 		ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 		defer stop()
-		if err := f.Client.Delete(ctx, created); err != nil {
+		if err := f.DeleteNamespace(ctx, created.Name); err != nil {
 			f.Error(err)
 		}
 	})

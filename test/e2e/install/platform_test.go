@@ -54,6 +54,7 @@ func TestZonesAndPlatformCheck(t *testing.T) {
 func createNamespace(t *testing.T, name string) {
 	t.Helper()
 	run(t, "kubectl", "create", "namespace", name)
+	run(t, "kubectl", "annotate", "namespace", name, "holdfast.dev/delete-data="+name)
 	t.Cleanup(func() { run(t, "kubectl", "delete", "namespace", name, "--wait=false") })
 }
 

@@ -28,7 +28,7 @@ func (s *site) loseObjects() {
 		for name := range strings.FieldsSeq(s.kubectl("get", kinds+",pvc", "-n", namespace, "-o=name")) {
 			s.kubectl("patch", "-n", namespace, name, "--type=merge", "--patch=metadata: {finalizers: null}")
 		}
-		s.kubectl("delete", "namespace", namespace, "--wait=false")
+		s.Must(s.DeleteNamespace(s.Context(), namespace))
 		s.kubectl("delete", "pods", "-n", namespace, "--all", "--grace-period=1", "--wait=false")
 	}
 
@@ -43,7 +43,8 @@ func (s *site) loseObjects() {
 // deleteNamespaces deletes the namespaces while the operators run.
 func (s *site) deleteNamespaces() {
 	s.Helper()
-	s.kubectl("delete", "namespaces", storage, messaging, "--wait=false")
+	s.Must(s.DeleteNamespace(s.Context(), storage))
+	s.Must(s.DeleteNamespace(s.Context(), messaging))
 	for _, namespace := range []string{storage, messaging} {
 		s.untilNone("pods", "-n", namespace)
 		// Without a change, the namespace controller waits for half of the Pods' grace period.

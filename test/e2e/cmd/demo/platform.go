@@ -254,7 +254,7 @@ func (c *platformCheck) removeNamespace(ctx context.Context, e *framework.Env, s
 	return framework.Until(ctx, 3*time.Minute, what, func(ctx context.Context) (bool, string) {
 		err := e.Client.Get(ctx, client.ObjectKeyFromObject(namespace), namespace)
 		if err == nil && namespace.DeletionTimestamp == nil {
-			err = e.Client.Delete(ctx, namespace)
+			err = e.DeleteNamespace(ctx, c.namespace)
 		}
 		return apierrors.IsNotFound(err), fmt.Sprint(err, namespace.Status.Conditions)
 	})
