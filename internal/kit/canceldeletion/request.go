@@ -23,7 +23,7 @@ const (
 	fieldManager = "holdfast-pending-deletion"
 )
 
-// Mark annotates an object whose deletion waits, so that a later apply can be seen. It writes only once for each object.
+// Mark annotates an object whose deletion waits, so that a later apply can be seen. A second call writes nothing.
 func (c Canceller) Mark(ctx context.Context, object client.Object) error {
 	if c.isMarked(object) {
 		return nil

@@ -302,7 +302,7 @@ func TestAliasesPermissionsAndDrift(t *testing.T) {
 
 	f.Must(f.admin.DeleteBucket(ctx, f.bucket("later").BucketID))
 	f.requestDriftCheck(bucketKind, "later")
-	f.Eventually(f.s3("backup", "later").list).Should(gomega.Succeed(), "a bucket to which no key could write is created again")
+	f.Eventually(f.s3("backup", "later").list).Should(gomega.Succeed(), "a read-only bucket is created again")
 
 	f.ready(keyKind, "backup", "bucketPermissions: [{globalAlias: unmanaged, read: true}, {bucketId: %q, read: true}]", id)
 	f.Must(errors.Join(f.s3("backup", "unmanaged").list(), f.s3("backup", "pictures").list()))

@@ -106,9 +106,10 @@ func TestResourcesThatWaitForARevocationReturnAfterAnApply(t *testing.T) {
 	l.KubectlWith(manifests, "delete", "--wait=false")
 	var deleted []*unstructured.Unstructured
 	for _, manifest := range manifests {
-		l.Eventually(func() map[string]string { return env.Get(l, manifest.GetName(), manifest.DeepCopy()).GetAnnotations() }).
+		read := func() *unstructured.Unstructured { return env.Get(l, manifest.GetName(), manifest.DeepCopy()) }
+		l.Eventually(func() map[string]string { return read().GetAnnotations() }).
 			Should(gomega.HaveKey(v1beta1.AnnotationDeletionPending))
-		deleted = append(deleted, env.Get(l, manifest.GetName(), manifest.DeepCopy()))
+		deleted = append(deleted, read())
 	}
 	env.DeployTools["kubectl server-side"](&l.Fixture, manifests...)
 	l.Must(l.servers[0].Start())

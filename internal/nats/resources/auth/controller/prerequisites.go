@@ -23,7 +23,9 @@ import (
 // therefore stay until those are gone. The login is revoked last, and the other three wait for it too.
 
 // isNeeded reports whether a deleted prerequisite must stay for the revocations under a NatsOperator.
-func (r *shared) isNeeded(ctx context.Context, prerequisite client.Object, operator *v1beta1.NatsOperator) (bool, error) {
+func (r *shared) isNeeded(
+	ctx context.Context, prerequisite client.Object, operator *v1beta1.NatsOperator,
+) (bool, error) {
 	dependents, err := r.listDependents(ctx, operator, prerequisite)
 	if err != nil {
 		return true, err
