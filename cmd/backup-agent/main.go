@@ -1,6 +1,9 @@
 // Command backup-agent runs one backup operation in a Job that the backup controller created.
 //
-//	backup-agent FILE  run the task in the file, and report its progress and result on standard output
+//	backup-agent FILE
+//		Run the task in the file, and report its progress and result on standard output.
+//	backup-agent join FOLDER RUN SOURCE/STREAM OUTPUT
+//		Join the pieces of a stream's copy in a local folder, for "nats backup restore". It needs no cluster.
 package main
 
 import (

@@ -418,6 +418,13 @@ spec:
                     required:
                     - name
                     type: object
+                  keepDaily:
+                    description: keepDaily keeps the last verified copy of each day,
+                      in UTC, for this many days.
+                    format: int32
+                    maximum: 36500
+                    minimum: 1
+                    type: integer
                   keepDays:
                     description: keepDays keeps every copy for this many days.
                     format: int32

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -64,9 +65,11 @@ func (a *app) restoreCommand() *cobra.Command {
 	var (
 		job               backupJob
 		source            restoreSource
+		until             string
 		overwrite, accept []string
+		command           *cobra.Command
 	)
-	command := &cobra.Command{
+	command = &cobra.Command{
 		Use:     "restore (SCHEDULE | -f FILE)",
 		GroupID: "operate",
 		Args:    cobra.MaximumNArgs(1),
@@ -75,10 +78,16 @@ func (a *app) restoreCommand() *cobra.Command {
 the schedule, use a HoldfastRestore manifest that names the destination. The command asks before it overwrites data, and
 exits with 2 if the result differs from the backup.
 
---prefix and --key restore only some objects of a bucket. With --only-missing, the restore brings back deleted objects
-and leaves all others as they are, so applications can keep writing.`,
+--prefix and --key restore only some objects of a bucket, or some entries of a key-value bucket. With --only-missing,
+the restore brings back deleted ones and leaves all others as they are, so applications can keep writing.
+
+--until restores streams as of a time, from the backups before and after it. If the last backup is older than that time,
+run one first. A message that was both published and removed between two backups cannot be restored. Consumers and
+buckets are as in the last backup before the time.`,
 		Example: `  kubectl holdfast restore nightly --bucket garage/data --prefix contracts/ --only-missing
   kubectl holdfast restore nightly --bucket garage/data --key contracts/acme.pdf
+  kubectl holdfast restore nightly --stream nats/KV_config --key feature.search --only-missing
+  kubectl holdfast restore nightly --stream nats/ORDERS --until 2030-01-01T14:05:00Z
   kubectl holdfast restore nightly
   kubectl holdfast restore nightly --bucket garage/data=data-yesterday --run 20300101T020000Z-1a2b3c4d
   kubectl holdfast restore -f restore.yaml`,
@@ -93,6 +102,12 @@ and leaves all others as they are, so applications can keep writing.`,
 				return err
 			}
 			if err := source.objects.Narrow(&restore.Spec); err != nil {
+				return err
+			}
+			if command.Flags().Changed("until") {
+				restore.Spec.Until, err = parseUntil(until, time.Now())
+			}
+			if err != nil {
 				return err
 			}
 
@@ -121,17 +136,35 @@ and leaves all others as they are, so applications can keep writing.`,
 	flags := command.Flags()
 	flags.StringArrayVar(&source.streams, "stream", nil, "Restore only these streams: CONNECTION/NAME[=NEW]")
 	flags.StringArrayVar(&source.buckets, "bucket", nil, "Restore only these buckets: CLUSTER/NAME[=NEW]")
-	flags.BoolVar(&source.objects.OnlyMissing, "only-missing", false, "Restore only objects that the bucket does not have")
+	flags.BoolVar(&source.objects.OnlyMissing, "only-missing", false, "Restore only keys that the bucket does not have")
+	flags.StringVar(&until, "until", "", "Restore streams as of this time, such as 2030-01-01T14:05:00Z")
 	flags.StringArrayVar(&overwrite, "overwrite", nil, "Overwrite this stream or bucket without asking: SOURCE/NAME")
 	flags.StringArrayVar(&accept, "accept", nil, "Accept that this stream loses or repeats messages: SOURCE/NAME")
 	command.MarkFlagsMutuallyExclusive("filename", "stream")
 	command.MarkFlagsMutuallyExclusive("filename", "bucket")
+	command.MarkFlagsMutuallyExclusive("run", "until")
 	return a.withOutput(command)
+}
+
+// parseUntil requires a time zone, because the user's and the servers' logs often have different ones.
+func parseUntil(text string, now time.Time) (*metav1.Time, error) {
+	until, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return nil, fmt.Errorf("--until %q is not a time with a zone, such as 2030-01-01T14:05:00Z or "+
+			"2030-01-01T15:05:00+01:00", text)
+	}
+	if until.Nanosecond() != 0 {
+		return nil, fmt.Errorf("--until takes whole seconds, such as %s", until.Format(time.RFC3339))
+	}
+	if until.After(now) {
+		return nil, fmt.Errorf("--until %s is in the future; check its time zone, or omit it for the newest copy", text)
+	}
+	return &metav1.Time{Time: until}, nil
 }
 
 func (a *app) backupsCommand() *cobra.Command {
 	var source restoreSource
-	var bucket string
+	var bucket, stream string
 	command := &cobra.Command{
 		Use:     "backups [SCHEDULE | -f FILE]",
 		GroupID: "inspect",
@@ -143,14 +176,15 @@ HoldfastRestore manifest that names a destination, a Job reads the runs there an
 nothing at the destination. If the manifest has no path, the command lists the folders of all schedules.
 
 With --bucket, list that bucket's objects in all runs, or in the one that --run names. Each version of an object has
-a row, with the runs that have it.`,
+a row, with the runs that have it. --stream does the same for the entries of a key-value bucket.`,
 		Example: `  kubectl holdfast backups
   kubectl holdfast backups nightly --bucket garage/data --prefix contracts/
+  kubectl holdfast backups nightly --stream nats/KV_config --key feature.search
   kubectl holdfast backups nightly --run 20300101T020000Z-1a2b3c4d
   kubectl holdfast backups -f restore.yaml`,
 		ValidArgsFunction: a.complete(scheduleNames),
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
-			listsObjects := bucket != "" || source.objects.IsSet()
+			listsObjects := bucket != "" || stream != "" || source.objects.IsSet()
 			if len(args) == 0 && source.file == "" && source.run == "" && !listsObjects {
 				return a.listKnownRuns(ctx, s)
 			}
@@ -159,7 +193,9 @@ a row, with the runs that have it.`,
 			if err != nil {
 				return err
 			}
-			if listsObjects {
+			if stream != "" {
+				restore.Spec.ListObjects, err = source.objects.QueryEntries(stream)
+			} else if listsObjects {
 				restore.Spec.ListObjects, err = source.objects.Query(bucket)
 			}
 			if err != nil {
@@ -171,6 +207,8 @@ a row, with the runs that have it.`,
 
 	source.addFlags(command)
 	command.Flags().StringVar(&bucket, "bucket", "", "List the objects of this bucket: CLUSTER/NAME")
+	command.Flags().StringVar(&stream, "stream", "", "List the entries of this key-value bucket: CONNECTION/KV_NAME")
+	command.MarkFlagsMutuallyExclusive("bucket", "stream")
 	command.Flags().StringVar(&source.objects.After, "after", "", "List only the objects whose keys sort after this one")
 	return a.withOutput(command)
 }
@@ -240,7 +278,8 @@ func (a *app) listDestination(ctx context.Context, s *kube.Session, restore *v1a
 // printObjects prints a listing of objects, also if the Job has failed to read some of the runs.
 func (a *app) printObjects(restore *v1alpha1.HoldfastRestore, failure error) error {
 	query := restore.Spec.ListObjects
-	found := backups.Objects{Bucket: query.Source + "/" + query.Bucket, ObjectListing: restore.Status.Listing}
+	name := query.Source + "/" + cmp.Or(query.Stream, query.Bucket)
+	found := backups.Objects{Bucket: name, ObjectListing: restore.Status.Listing}
 	if failed := restore.Status.Failure; failed.Reason != "" { // the remedies are for an object that is withdrawn
 		failure = fmt.Errorf("%s: %s", failed.Reason, failed.Message)
 	}
@@ -276,8 +315,8 @@ func (r *restoreSource) addFlags(command *cobra.Command) {
 	command.Flags().StringVar(&r.run, "run", "", "Name of the run (default: the newest verified copy of each item)")
 	command.Flags().StringVar(&r.copies, "copies", "", "For items that vanished or shrank: BeforeLoss or Newest")
 	// Unlike a slice, an array does not split its values at commas, which keys can have.
-	command.Flags().StringArrayVar(&r.objects.Prefixes, "prefix", nil, "Only the objects whose keys start with this text")
-	command.Flags().StringArrayVar(&r.objects.Keys, "key", nil, "Only the object with exactly this key")
+	command.Flags().StringArrayVar(&r.objects.Prefixes, "prefix", nil, "Only the keys that start with this text")
+	command.Flags().StringArrayVar(&r.objects.Keys, "key", nil, "Only the object or entry with exactly this key")
 }
 
 // build returns the restore that the flags and the optional schedule name in args describe.

@@ -29,19 +29,26 @@ type ObjectSelection struct {
 	Keys []string `json:"keys,omitempty"`
 }
 
-// ObjectQuery chooses the objects of one bucket to list.
+// ObjectQuery chooses the objects of one bucket, or the entries of one key-value bucket, to list.
+// +kubebuilder:validation:XValidation:rule="has(self.bucket) != has(self.stream)",message="exactly one of bucket and stream must be set"
 type ObjectQuery struct {
-	// source is the name of the GarageCluster that was backed up.
+	// source is the name of the GarageCluster or NatsConnection that was backed up.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
 	Source string `json:"source,omitempty"`
 	// bucket is the name of the bucket in the backup.
-	// +required
+	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=255
 	Bucket string `json:"bucket,omitempty"`
+	// stream is the name of a key-value bucket's stream in the backup, such as `KV_config`.
+	// +optional
+	// +kubebuilder:validation:MinLength=4
+	// +kubebuilder:validation:MaxLength=255
+	// +kubebuilder:validation:Pattern=`^KV_`
+	Stream string `json:"stream,omitempty"`
 	// objects lists only these objects. Defaults to all.
 	// +optional
 	Objects *ObjectSelection `json:"objects,omitempty"`

@@ -44,6 +44,7 @@ type HoldfastRestoreList struct {
 // +kubebuilder:validation:XValidation:rule="has(self.scheduleName) != has(self.destination)",message="exactly one of scheduleName and destination must be set"
 // +kubebuilder:validation:XValidation:rule="has(self.path) == has(self.destination) || !has(self.path) && has(self.dryRun) && self.dryRun",message="path and destination must be set together"
 // +kubebuilder:validation:XValidation:rule="!has(self.run) || !has(self.copies)",message="run and copies exclude each other"
+// +kubebuilder:validation:XValidation:rule="!has(self.until) || !has(self.run)",message="run and until exclude each other"
 // +kubebuilder:validation:XValidation:rule="!has(self.listObjects) || has(self.dryRun) && self.dryRun && (has(self.scheduleName) || has(self.path))",message="listObjects requires dryRun, and scheduleName or path"
 type HoldfastRestoreSpec struct {
 	// scheduleName names the HoldfastBackupSchedule in this namespace whose destination has the run.
@@ -73,13 +74,19 @@ type HoldfastRestoreSpec struct {
 	// +optional
 	// +kubebuilder:validation:Enum=Newest;BeforeLoss
 	Copies string `json:"copies,omitempty"`
+	// until restores each stream as of this time: the last copy from before it, and the messages up to that time from the
+	// next copy. Consumers and buckets are as in the earlier copy. A message that was both published and removed between
+	// two backups is in no copy.
+	// +optional
+	Until *metav1.Time `json:"until,omitempty"`
 	// asOf reads a versioned S3 bucket as it was at this time, before files were deleted or overwritten.
 	// +optional
 	AsOf *metav1.Time `json:"asOf,omitempty"`
 	// dryRun only lists the runs at the destination and the contents of the selected run in the status.
 	// +optional
 	DryRun bool `json:"dryRun,omitempty"`
-	// listObjects makes a dry run list the objects of one bucket in status.listing. It reads every run, unless run is set.
+	// listObjects makes a dry run list the objects of one bucket, or the entries of one key-value bucket, in
+	// status.listing. It reads every run, unless run is set.
 	// +optional
 	ListObjects *ObjectQuery `json:"listObjects,omitempty"`
 	// nats selects streams, and the accounts to restore them into.
@@ -97,7 +104,8 @@ type HoldfastRestoreSpec struct {
 	Job JobTemplate `json:"job,omitzero"`
 }
 
-// NATSTarget restores streams of one source, with their consumers.
+// NATSTarget restores streams of one source, with their consumers. With entries or onlyMissing, it instead writes
+// entries into existing key-value buckets, as new revisions.
 type NATSTarget struct {
 	// connectionRef names the NatsConnection to restore through. One in another namespace needs a NatsReferenceGrant
 	// from the kind HoldfastRestore.
@@ -112,6 +120,14 @@ type NATSTarget struct {
 	// streams selects streams by their names in the backup. Defaults to all.
 	// +optional
 	Streams Selection `json:"streams,omitzero"`
+	// entries restores only these keys of the selected streams, which must be key-value buckets. The restore fails
+	// without a change if a prefix or a key matches no entry in the backup.
+	// +optional
+	Entries *ObjectSelection `json:"entries,omitempty"`
+	// onlyMissing restores only the keys that a key-value bucket does not have, or has deleted. It needs no
+	// acknowledgement, and never replaces a value, so clients can keep writing.
+	// +optional
+	OnlyMissing bool `json:"onlyMissing,omitempty"`
 	// rename restores selected streams under other names.
 	// +optional
 	// +listType=atomic
@@ -169,7 +185,7 @@ type Rename struct {
 type HoldfastRestoreStatus struct {
 	OperationStatus `json:",inline"`
 	ConflictStatus  `json:",inline"`
-	// objects is the result for the objects of all buckets.
+	// objects is the result for the objects of all buckets, and for selected key-value entries.
 	// +optional
 	Objects ObjectResults `json:"objects,omitzero"`
 	// listing is the result of spec.listObjects.

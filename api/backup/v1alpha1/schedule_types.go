@@ -130,8 +130,8 @@ type GarageSource struct {
 	ExcludeK2V bool `json:"excludeK2V,omitempty"`
 }
 
-// Retention keeps the copy of a stream or bucket if either rule keeps it. The last verified copy is always kept, and so
-// are those in status.held.
+// Retention keeps the copy of a stream or bucket if any rule keeps it. The last verified copy is always kept, and so are
+// those in status.held. If all retained copies of a stream share a file, one older copy stays too.
 type Retention struct {
 	// keepLast is the number of verified copies to keep of each stream and bucket.
 	// +optional
@@ -143,6 +143,11 @@ type Retention struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=36500
 	KeepDays int32 `json:"keepDays,omitempty"`
+	// keepDaily keeps the last verified copy of each day, in UTC, for this many days.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=36500
+	KeepDaily int32 `json:"keepDaily,omitempty"`
 	// credentialsSecretRef names a Secret with other S3 credentials for pruning, so that those of the destination need no
 	// permission to delete.
 	// +optional

@@ -606,6 +606,10 @@ func (in *HoldfastRestoreList) DeepCopyObject() runtime.Object {
 func (in *HoldfastRestoreSpec) DeepCopyInto(out *HoldfastRestoreSpec) {
 	*out = *in
 	out.Destination = in.Destination
+	if in.Until != nil {
+		in, out := &in.Until, &out.Until
+		*out = (*in).DeepCopy()
+	}
 	if in.AsOf != nil {
 		in, out := &in.AsOf, &out.AsOf
 		*out = (*in).DeepCopy()
@@ -816,6 +820,11 @@ func (in *NATSTarget) DeepCopyInto(out *NATSTarget) {
 	*out = *in
 	out.ConnectionRef = in.ConnectionRef
 	in.Streams.DeepCopyInto(&out.Streams)
+	if in.Entries != nil {
+		in, out := &in.Entries, &out.Entries
+		*out = new(ObjectSelection)
+		(*in).DeepCopyInto(*out)
+	}
 	if in.Rename != nil {
 		in, out := &in.Rename, &out.Rename
 		*out = make([]Rename, len(*in))

@@ -48,10 +48,11 @@ const (
 	exitUsage   = 2
 )
 
-// Main runs the task in the file that args names, and returns the exit status.
+// Main runs the task in the file that args names, or the command join, and returns the exit status.
 func Main(args []string) int {
-	if len(args) != 1 {
-		fmt.Fprintln(os.Stderr, "usage: backup-agent FILE")
+	isJoin := len(args) > 0 && args[0] == "join"
+	if isJoin && len(args) != 1+joinArguments || !isJoin && len(args) != 1 {
+		fmt.Fprintln(os.Stderr, "usage: backup-agent FILE\n       backup-agent join FOLDER RUN SOURCE/STREAM OUTPUT")
 		return exitUsage
 	}
 
@@ -60,6 +61,14 @@ func Main(args []string) int {
 	slog.SetDefault(slog.New(slog.NewTextHandler(os.Stderr, nil)))
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
+	if isJoin {
+		if err := join(ctx, args[1], args[2], args[3], args[4]); err != nil {
+			fmt.Fprintln(os.Stderr, "Cannot join the copy:", err)
+			return exitFailure
+		}
+		return exitSuccess
+	}
 
 	t, err := task.Load(args[0])
 	if err != nil {

@@ -53,10 +53,13 @@ func (a *agent) inspect(ctx context.Context) error {
 	}
 
 	var copies []*repository.Copy
-	if a.Run == "" {
-		copies = a.choose(catalog, a.Choice)
-	} else {
+	switch {
+	case a.Run != "":
 		copies = a.contents(catalog)
+	case a.Moment.IsZero():
+		copies = a.choose(catalog, a.Choice)
+	default:
+		copies = a.chooseAsOf(catalog)
 	}
 	if a.Run != "" && len(copies) == 0 {
 		return failure.New(task.RunNotFound, "the destination has no run %s with a copy", a.Run)

@@ -3,11 +3,14 @@ package agent
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/buckets"
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
+	"github.com/holdfast-dev/holdfast/internal/backup/streams"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -27,10 +30,23 @@ func copiesOf(catalog repository.Catalog, folder string) (copies []*repository.C
 	return copies
 }
 
+// A lister yields the selected objects of a bucket's copy, or the selected entries of a key-value bucket's.
+type lister func(context.Context, repository.Item) iter.Seq2[task.Object, error]
+
+// newLister returns a lister for the copies of one item, which leaves out the keys up to after.
+func (a *agent) newLister(kind task.Kind, selection task.ObjectSelection, after string) lister {
+	if kind == task.Stream {
+		return (&streams.KeyLister{Repository: a.repo, Selection: selection, After: after}).List
+	}
+	return func(ctx context.Context, record repository.Item) iter.Seq2[task.Object, error] {
+		return a.repo.Select(ctx, record, selection, after)
+	}
+}
+
 // search lists the objects of one bucket. A damaged copy is reported, and does not hide the others.
 func (a *agent) search(ctx context.Context, catalog repository.Catalog) error {
 	query := *a.Search
-	bucket := task.Item{Kind: task.Bucket, Source: query.Source, Name: query.Bucket}
+	bucket := query.Item()
 	copies := copiesOf(catalog, repository.Summary{Item: bucket}.Folder())
 	if a.Run != "" {
 		copies = lists.Filter(copies, func(c *repository.Copy) bool { return c.Run == a.Run })
@@ -44,10 +60,11 @@ func (a *agent) search(ctx context.Context, catalog repository.Catalog) error {
 
 	a.total.Store(int64(len(copies)))
 	history := buckets.History{Limit: query.Limit}
+	list := a.newLister(bucket.Kind, query.Objects, query.After)
 	for _, c := range copies {
 		record, err := a.repo.Record(ctx, c.Item)
 		if err == nil {
-			err = history.Add(c.Run, a.repo.Select(ctx, record, query.Objects, query.After))
+			err = history.Add(c.Run, list(ctx, record))
 		}
 		switch reason := failure.Reason(err); {
 		case reason == task.Corrupt:
@@ -65,7 +82,7 @@ func (a *agent) search(ctx context.Context, catalog repository.Catalog) error {
 func (a *agent) checkWanted(ctx context.Context, catalog repository.Catalog, chosen []*repository.Copy) error {
 	for _, wanted := range a.Wanted {
 		copies := lists.Filter(chosen, func(c *repository.Copy) bool {
-			return c.Kind == task.Bucket && c.Source == wanted.Source && wanted.Buckets.Matches(c.Name)
+			return wanted.Matches(c.Item) && (c.Kind == task.Bucket || strings.HasPrefix(c.Name, "KV_"))
 		})
 
 		terms := wanted.Objects.Terms()
@@ -92,19 +109,22 @@ func (a *agent) checkWanted(ctx context.Context, catalog repository.Catalog, cho
 func (a *agent) absentFrom(
 	ctx context.Context, c *repository.Copy, selection task.ObjectSelection,
 ) ([]task.KeyRange, error) {
-	record, err := a.repo.Record(ctx, c.Item)
-	if err != nil {
-		return nil, repository.IgnoreDamage(err)
-	}
-
 	absent := selection.Terms()
-	for object, err := range a.repo.Select(ctx, record, selection, "") {
+	list := a.newLister(c.Kind, selection, "")
+	name := c.Item
+	for _, name.Run = range append([]string{c.Run}, c.Later...) {
+		record, err := a.repo.Record(ctx, name)
 		if err != nil {
 			return nil, repository.IgnoreDamage(err)
 		}
-		absent = slices.DeleteFunc(absent, func(term task.KeyRange) bool { return term.Contains(object.Key) })
-		if len(absent) == 0 {
-			break
+		for object, err := range list(ctx, record) {
+			if err != nil {
+				return nil, repository.IgnoreDamage(err)
+			}
+			absent = slices.DeleteFunc(absent, func(term task.KeyRange) bool { return term.Contains(object.Key) })
+			if len(absent) == 0 {
+				return nil, nil
+			}
 		}
 	}
 	return absent, nil
@@ -115,12 +135,17 @@ func (a *agent) absentFrom(
 func (a *agent) refuseSelection(
 	ctx context.Context, catalog repository.Catalog, c *repository.Copy, absent []task.KeyRange,
 ) error {
-	next := "To search all runs, use the plugin's backups command with --bucket and --prefix"
+	what := "object of bucket"
+	if c.Kind == task.Stream {
+		what = "entry of key-value bucket"
+	}
+	next := "To search all runs, use the plugin's backups command with --" + strings.ToLower(string(c.Kind)) +
+		" and --prefix"
 	if run := a.findEarlier(ctx, catalog, c, absent[0]); run != "" {
 		next = fmt.Sprintf("The newest run with %s is %s: select it with spec.run (--run)", describeTerm(absent[0]), run)
 	}
-	return failure.New(task.NothingSelected, "Nothing was restored. In run %s, no object of bucket %s/%s matches %s. %s",
-		c.Run, c.Source, c.Name, msgfmt.Names(lists.Map(absent, describeTerm)), next)
+	return failure.New(task.NothingSelected, "Nothing was restored. In run %s, no %s %s/%s matches %s. %s",
+		c.Run, what, c.Source, c.Name, msgfmt.Names(lists.Map(absent, describeTerm)), next)
 }
 
 // findEarlier returns the newest of the last few runs before a copy that has an object in the range, or "".
@@ -133,12 +158,13 @@ func (a *agent) findEarlier(
 	}
 
 	copies := lists.Filter(copiesOf(catalog, c.Folder()), func(other *repository.Copy) bool { return other.Run < c.Run })
+	list := a.newLister(c.Kind, selection, "")
 	for _, earlier := range slices.Backward(copies[max(len(copies)-maxHintRuns, 0):]) {
 		record, err := a.repo.Record(ctx, earlier.Item)
 		if err != nil { // the hint is optional
 			continue
 		}
-		for _, err := range a.repo.Select(ctx, record, selection, "") {
+		for _, err := range list(ctx, record) {
 			if err == nil {
 				return earlier.Run
 			}

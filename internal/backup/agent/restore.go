@@ -23,12 +23,16 @@ type restorer interface {
 	ReadBack(ctx context.Context) (found int64, err error)
 }
 
+// An objectCounter is a restorer that writes objects or entries one by one.
+type objectCounter interface{ Results() task.ObjectResults }
+
 // A step is the restore of one copy.
 type step struct {
 	restorer
 	name task.Item
-	// record points into the restorer.
+	// record points into the restorer, and load reads it.
 	record  *repository.Item
+	load    func(context.Context, task.Item) error
 	origins []*streams.Restore
 	// err is the first failure, and isApplied is true once the target may have changed.
 	err       error
@@ -54,8 +58,12 @@ func (s *step) hasWholeSelection() bool {
 func (a *agent) restore(ctx context.Context) error {
 	var steps []*step
 	add := func(r restorer, record *repository.Item, kind task.Kind, source string, target task.Target) *step {
-		name := task.Item{Kind: kind, Source: source, Name: target.Name, Run: cmp.Or(target.Run, a.Run)}
+		name := task.Item{Kind: kind, Source: source, Name: target.Name, Run: cmp.Or(target.Run, a.Run), Later: target.Later}
 		added := &step{restorer: r, name: name, record: record}
+		added.load = func(ctx context.Context, name task.Item) (err error) {
+			*record, err = a.repo.Record(ctx, name)
+			return err
+		}
 		steps = append(steps, added)
 		return added
 	}
@@ -69,9 +77,15 @@ func (a *agent) restore(ctx context.Context) error {
 				Client: client, Repository: a.repo, Target: target, ID: a.RestoreID, Accepts: a.accepts, Peers: peers,
 				Clusters: account.Clusters,
 			}
-			peers[target.As] = r
 			added := add(r, &r.Item, task.Stream, account.Source, target)
+			added.load = r.Load
 			added.err = dialErr
+			if target.IsNarrowed() {
+				name := task.Item{Kind: task.Stream, Source: account.Source, Name: target.As}
+				added.restorer = &streams.EntryRestore{Copy: r, Acknowledged: overwrite.Acknowledged(a.Accepted, name)}
+			} else {
+				peers[target.As] = r
+			}
 		}
 	}
 
@@ -96,8 +110,10 @@ func (a *agent) restore(ctx context.Context) error {
 
 func (a *agent) countObjects(steps []*step) {
 	for _, s := range steps {
+		if counter, ok := s.restorer.(objectCounter); ok {
+			a.result.Add(counter.Results())
+		}
 		if bucket, ok := s.restorer.(*buckets.Restore); ok {
-			a.result.Add(bucket.Results())
 			if uploads := bucket.Uploads(); uploads != nil {
 				a.result.AddUploads(*uploads)
 			}
@@ -140,10 +156,7 @@ func (a *agent) advance(ctx context.Context, steps []*step, work func(*step) err
 
 // apply checks all targets for conflicts, restores them with origins first, and reads them back.
 func (a *agent) apply(ctx context.Context, steps []*step) error {
-	a.advance(ctx, steps, func(s *step) (err error) {
-		*s.record, err = a.repo.Record(ctx, s.name)
-		return err
-	})
+	a.advance(ctx, steps, func(s *step) error { return s.load(ctx, s.name) })
 
 	catalogErr := a.checkOtherAccounts(ctx, steps)
 	conflictErr := a.checkConflicts(ctx, steps)
@@ -265,7 +278,8 @@ func waves(steps []*step) (ordered [][]*step, cyclic []*step) {
 // readBack reports what the target has, also after a failure that has left a part of a bucket.
 func (a *agent) readBack(ctx context.Context, s *step) error {
 	item := s.record.Item
-	if isUnchanged := s.err != nil && item.Kind == task.Stream; isUnchanged || !s.isApplied {
+	counter, writesOneByOne := s.restorer.(objectCounter)
+	if isUnchanged := s.err != nil && !writesOneByOne; isUnchanged || !s.isApplied {
 		return s.err
 	}
 
@@ -274,8 +288,8 @@ func (a *agent) readBack(ctx context.Context, s *step) error {
 		item.Found = &found
 	}
 	item.Restored = s.err == nil && err == nil && found >= item.Entries
-	if bucket, ok := s.restorer.(*buckets.Restore); ok {
-		item.Kept = bucket.Results().Kept
+	if writesOneByOne {
+		item.Kept = counter.Results().Kept
 	}
 
 	a.succeed(item)

@@ -20,9 +20,9 @@ const allShares = 100
 
 type verifier struct {
 	*agent
-	// earlier has the runs before the one to verify.
-	earlier repository.Catalog
-	exists  func(name string, size int64) bool
+	// earlier has the runs of catalog before the one to verify.
+	catalog, earlier repository.Catalog
+	exists           func(name string, size int64) bool
 }
 
 func (a *agent) verify(ctx context.Context) error {
@@ -36,7 +36,7 @@ func (a *agent) verify(ctx context.Context) error {
 		return failure.New(task.RunNotFound, "the destination has no run %s", a.Run)
 	}
 
-	v := verifier{agent: a, earlier: catalog[:slices.Index(catalog, run)]}
+	v := verifier{agent: a, catalog: catalog, earlier: catalog[:slices.Index(catalog, run)]}
 	v.exists, err = a.repo.Inventory(ctx)
 	if err != nil {
 		return err
@@ -47,18 +47,18 @@ func (a *agent) verify(ctx context.Context) error {
 			a.fail(item.Item, failure.New(task.Corrupt, "its copy.json is missing"))
 		}
 	}
-	return v.verifyCopies(ctx, catalog, run)
+	return v.verifyCopies(ctx, run)
 }
 
-func (v verifier) verifyCopies(ctx context.Context, catalog repository.Catalog, run *repository.Run) error {
+func (v verifier) verifyCopies(ctx context.Context, run *repository.Run) error {
 	// An interrupted attempt can have the newest copy of an item that has failed in this one.
-	upToRun := catalog[:len(v.earlier)+1]
+	upToRun := v.catalog[:len(v.earlier)+1]
 	copies := slices.DeleteFunc(upToRun.Latest(), func(c *repository.Copy) bool {
 		if c.Run == run.Name {
 			return false
 		}
 		hasVerdict := c.IsVerified() || c.IsDamaged()
-		hasOtherWriter := catalog.Find(c.Run).Writer != run.Writer
+		hasOtherWriter := v.catalog.Find(c.Run).Writer != run.Writer
 		return hasVerdict || hasOtherWriter || run.Omits(c.Folder())
 	})
 
@@ -139,29 +139,48 @@ func (v verifier) rotation(ctx context.Context, c *repository.Copy) (*repository
 	return rotation, err
 }
 
+// checkStream verifies a stream's own files, and then the earlier pieces.
 func (v verifier) checkStream(ctx context.Context, item repository.Item, rotation *repository.Rotation) error {
 	isIntact := !item.Unchecked
 	for name, digest := range item.Files {
 		isIntact = isIntact && v.exists(item.Path(item.StoredIn, name), digest.Size)
 	}
-	if isIntact {
-		if rotation.SkipUnlessDue(item.Folder()) {
-			return nil
+	if !isIntact || !rotation.SkipUnlessDue(item.Folder()) {
+		if err := streams.Verify(ctx, v.repo, item); err != nil {
+			return v.markDependent(ctx, item, item.StoredIn, err)
 		}
 	}
 
-	err := streams.Verify(ctx, v.repo, item)
-	if failure.Reason(err) != task.Corrupt || ctx.Err() != nil {
-		return err
-	}
-
-	for _, run := range v.earlier { // copies that share the archive are damaged too
-		if c := run.Copy(item.Folder()); c != nil && c.StoredIn == item.StoredIn && c.IsVerified() {
-			noteErr := v.repo.AddNote(ctx, c, repository.Damaged, nil)
-			err = errors.Join(err, noteErr)
+	for _, piece := range item.Pieces {
+		name := item.Path(piece.Run, piece.File)
+		isIntact := !piece.Unchecked && v.exists(name, piece.Size)
+		if isIntact && rotation.SkipUnlessDue(name) {
+			continue
+		}
+		if err := streams.VerifyPiece(ctx, v.repo, item, piece); err != nil {
+			return v.markDependent(ctx, item, piece.Run, err)
 		}
 	}
-	return err
+	return nil
+}
+
+// markDependent returns the cause. If that is a damaged file of a run, it first marks the other copies that need the
+// run's files, so that no restore chooses one and no backup continues one.
+func (v verifier) markDependent(ctx context.Context, item repository.Item, run string, cause error) error {
+	if failure.Reason(cause) != task.Corrupt || ctx.Err() != nil {
+		return cause
+	}
+	for _, c := range copiesOf(v.catalog, item.Folder()) {
+		if c.Run == item.Run || c.IsDamaged() || c.Chain() != item.Chain() {
+			continue
+		}
+		isDependent, err := v.repo.NeedsFilesOf(ctx, c, run)
+		if isDependent || failure.Reason(err) == task.Corrupt {
+			err = v.repo.AddNote(ctx, c, repository.Damaged, nil)
+		}
+		cause = errors.Join(cause, err)
+	}
+	return cause
 }
 
 // checkBucket reads all of a bucket in which it finds damage, so that the next run repairs everything. It records the

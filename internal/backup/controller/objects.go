@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
@@ -29,8 +30,8 @@ func searchOf(query *v1alpha1.ObjectQuery) *task.Search {
 		return nil
 	}
 	return &task.Search{
-		Source: query.Source, Bucket: query.Bucket, Objects: objectsOf(query.Objects), After: query.After,
-		Limit: v1alpha1.MaxObjectVersions,
+		Source: query.Source, Bucket: cmp.Or(query.Stream, query.Bucket), IsStream: query.Stream != "",
+		Objects: objectsOf(query.Objects), After: query.After, Limit: v1alpha1.MaxObjectVersions,
 	}
 }
 
@@ -41,24 +42,29 @@ func wantedBy(spec v1alpha1.HoldfastRestoreSpec) (wanted []task.Wanted) {
 	}
 	for _, r := range routesOf(spec, nil) {
 		if !r.objects.IsAll() {
-			wanted = append(wanted, task.Wanted{Source: r.source, Buckets: task.Selection(r.selection), Objects: r.objects})
+			wanted = append(wanted, task.Wanted{
+				Source: r.source, Buckets: task.Selection(r.selection), Objects: r.objects, IsStream: r.kind == task.Stream,
+			})
 		}
 	}
 	return wanted
 }
 
-// restoresOnlyObjects reports whether the spec restores no stream and no whole bucket.
+// restoresOnlyObjects reports whether the spec restores no whole stream and no whole bucket.
 func restoresOnlyObjects(spec v1alpha1.HoldfastRestoreSpec) bool {
 	routes := routesOf(spec, nil)
-	isNarrowed := func(r route) bool { return r.kind == task.Bucket && !r.restoresSettings() }
-	return len(routes) > 0 && lists.All(routes, isNarrowed)
+	return len(routes) > 0 && lists.All(routes, func(r route) bool { return r.isNarrowed() })
 }
 
 // lossOf returns what the overwrite of a conflict discards.
 func lossOf(spec v1alpha1.HoldfastRestoreSpec, conflict v1alpha1.Item) loss.Item {
 	selectsObjects := len(spec.Garage) > 0 &&
 		lists.All(spec.Garage, func(target v1alpha1.GarageTarget) bool { return target.Objects != nil })
+	selectsEntries := len(spec.NATS) > 0 &&
+		lists.All(spec.NATS, func(target v1alpha1.NATSTarget) bool { return target.Entries != nil })
 	switch {
+	case conflict.Kind != string(task.Bucket) && selectsEntries:
+		return loss.AtMost("key-value bucket", conflict.Name, uint64(max(conflict.Entries, 0)), "value")
 	case conflict.Kind != string(task.Bucket):
 		return loss.Whole("the contents of stream", conflict.Name)
 	case selectsObjects:
@@ -67,11 +73,11 @@ func lossOf(spec v1alpha1.HoldfastRestoreSpec, conflict v1alpha1.Item) loss.Item
 	return loss.Whole("the objects with restored keys in bucket", conflict.Name)
 }
 
-// withConflicts adds conflicts to the known ones. A bucket whose objects were counted again is listed once.
+// withConflicts adds conflicts to the known ones. A target whose objects or entries were counted again is listed once.
 func withConflicts(known, added []v1alpha1.Item) []v1alpha1.Item {
 	known = slices.DeleteFunc(known, func(old v1alpha1.Item) bool {
-		return old.Kind == string(task.Bucket) && slices.ContainsFunc(added, func(c v1alpha1.Item) bool {
-			return c.Kind == old.Kind && c.Source == old.Source && c.Name == old.Name
+		return old.Effect == "" && slices.ContainsFunc(added, func(c v1alpha1.Item) bool {
+			return c.Effect == "" && c.Kind == old.Kind && c.Source == old.Source && c.Name == old.Name
 		})
 	})
 	return append(known, added...)

@@ -56,10 +56,13 @@ func (r *restore) summary() string {
 	}
 	message := fmt.Sprintf("Run %s is restored (%s).", r.Status.Run, describeTotal(r.Status.Total))
 	if restoresOnlyObjects(r.object.Spec) {
-		objects := r.object.Status.Objects
-		message = fmt.Sprintf("Objects restored from run %s: %d. Existing objects left as they were: %d.",
-			r.Status.Run, objects.Restored, objects.Kept)
+		format := "Objects restored from run %s: %d. Existing objects left as they were: %d."
+		if len(r.object.Spec.Garage) == 0 {
+			format = "Entries restored from run %s: %d. Existing entries left as they were: %d."
+		}
+		message = fmt.Sprintf(format, r.Status.Run, r.object.Status.Objects.Restored, r.object.Status.Objects.Kept)
 	}
+	message += r.describeUntil()
 	if slices.ContainsFunc(r.Status.Items, func(item v1alpha1.Item) bool { return item.Run != r.Status.Run }) {
 		message += " Some copies are from earlier runs: see status.items."
 	}
@@ -67,6 +70,23 @@ func (r *restore) summary() string {
 		message += " Some buckets lack a website, aliases or permissions that no manifest declares: see status.items."
 	}
 	return message
+}
+
+// describeUntil says what a restore as of a time has brought back, and what it cannot.
+func (r *restore) describeUntil() string {
+	until := r.object.Spec.Until
+	if until == nil {
+		return ""
+	}
+	moment := until.UTC().Format(time.RFC3339)
+	isLater := func(run v1alpha1.Run) bool {
+		return run.Verified && run.StartedAt != nil && !run.StartedAt.Before(until)
+	}
+	if !slices.ContainsFunc(r.Status.Runs, isLater) {
+		return " No backup is newer than " + moment + ", so the messages since the last backup are missing."
+	}
+	return " Streams also have their messages up to " + moment + ", except those that were both published and " +
+		"removed between two backups. Messages that were deleted or acknowledged after that run are back."
 }
 
 // hasChangedNothing reports whether a restore has failed before any of its Jobs could write, or was refused by the
@@ -143,7 +163,10 @@ func (r *restore) inspect(ctx context.Context, job jobs.Spec) (err error) {
 	job.Operation = task.Inspect
 	job.Complete = func(_ context.Context, t *task.Task) error {
 		t.Run = spec.Run
-		t.Until = r.Status.Run
+		t.Moment = ptr.Deref(spec.Until, metav1.Time{}).Time
+		if t.Moment.IsZero() { // otherwise the time fixes the choice, and later runs are needed
+			t.Until = r.Status.Run
+		}
 		t.Choice = task.Choice(spec.Copies)
 		t.Writer = string(schedule.UID)
 		t.Search = searchOf(spec.ListObjects)

@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
@@ -19,7 +22,7 @@ type route struct {
 	to        v1alpha1.ObjectReference
 	selection v1alpha1.Selection
 	rename    []v1alpha1.Rename
-	// objects and onlyMissing narrow the restore of buckets.
+	// objects and onlyMissing narrow the restore of buckets, or of key-value buckets.
 	objects     task.ObjectSelection
 	onlyMissing bool
 	targets     []task.Target
@@ -32,12 +35,15 @@ func (r *route) fillsBuckets() bool { return r.kind == task.Bucket && r.objects.
 // restoresSettings reports whether the route brings back buckets as they were. Any other changes only objects.
 func (r *route) restoresSettings() bool { return r.fillsBuckets() && !r.onlyMissing }
 
+// isNarrowed reports whether the route writes single objects or entries.
+func (r *route) isNarrowed() bool { return r.onlyMissing || !r.objects.IsAll() }
+
 // routesOf returns the routes that the spec declares, or else one for each source of the items.
 func routesOf(spec v1alpha1.HoldfastRestoreSpec, items []task.Item) (routes []route) {
 	for _, t := range spec.NATS {
 		routes = append(routes, route{
 			kind: task.Stream, source: cmp.Or(t.Source, t.ConnectionRef.Name), to: t.ConnectionRef,
-			selection: t.Streams, rename: t.Rename,
+			selection: t.Streams, rename: t.Rename, objects: objectsOf(t.Entries), onlyMissing: t.OnlyMissing,
 		})
 	}
 
@@ -92,6 +98,7 @@ func planRestore(
 			target := task.Target{
 				Name: item.Name, Run: item.Run, As: r.nameOf(item.Name), Settings: item.Settings,
 				Objects: r.objects, OnlyMissing: r.onlyMissing,
+				Until: ptr.Deref(spec.Until, metav1.Time{}).Time, Later: item.Later,
 			}
 			place := fmt.Sprintf("%s %s in %s/%s", r.kind, target.As, cmp.Or(r.to.Namespace, namespace), r.to.Name)
 			// A conflict does not name its server, so one acknowledgement would cover two targets with the same origin.
@@ -109,7 +116,7 @@ func planRestore(
 		if err := r.checkUsed(); err != nil {
 			return nil, nil, err
 		}
-		if err := r.checkPrefixes(); err != nil {
+		if err := cmp.Or(r.checkPrefixes(), r.checkEntries()); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -153,6 +160,18 @@ func (r *route) checkPrefixes() error {
 				return failure.New(v1alpha1.ReasonInvalidSpec, "%s is %s, but %s would not be one. Restore it under "+
 					"a name with the same prefix, such as %s.", target.Name, what, target.As, prefix+bucket)
 			}
+		}
+	}
+	return nil
+}
+
+// checkEntries refuses a selection of entries in a stream that has no keys.
+func (r *route) checkEntries() error {
+	for _, target := range r.targets {
+		if r.kind == task.Stream && r.isNarrowed() && !strings.HasPrefix(target.Name, "KV_") {
+			return failure.New(v1alpha1.ReasonInvalidSpec, "%s is not a key-value bucket, so entries and onlyMissing "+
+				"(--key, --prefix and --only-missing) do not apply. Select only streams whose names start with KV_, or "+
+				"restore it under another name.", target.Name)
 		}
 	}
 	return nil

@@ -14,9 +14,11 @@ import (
 
 // Retention returns the rules by which a Job prunes the schedule's current destination.
 func Retention(schedule *v1alpha1.HoldfastBackupSchedule) task.Retention {
+	const day = 24 * time.Hour
 	rules := schedule.Spec.Retention
 	policy := task.Retention{
-		KeepLast: int(rules.KeepLast), KeepFor: time.Duration(rules.KeepDays) * 24 * time.Hour, Writer: string(schedule.UID),
+		KeepLast: int(rules.KeepLast), KeepFor: time.Duration(rules.KeepDays) * day,
+		KeepDailyFor: time.Duration(rules.KeepDaily) * day, Writer: string(schedule.UID),
 		Released: strings.ReplaceAll(consent.Value(schedule, v1alpha1.AnnotationAcceptCopyLoss), " ", ""),
 	}
 	ownPrefix := Adoption(schedule, "")

@@ -44,12 +44,20 @@ type Summary struct {
 	Suspected bool `json:"suspected,omitempty"`
 	// Gaps is retention.Copy.Gaps.
 	Gaps int `json:"gaps,omitempty"`
+	// DeniesGaps is true if no client can delete one of a stream's messages.
+	DeniesGaps bool `json:"deniesGaps,omitempty"`
 	// Replaced names the Secrets whose seed is not the first that was backed up.
 	Replaced []string `json:"replaced,omitempty"`
 	// Follows names the origins of a stream that are in other accounts or domains.
 	Follows []string `json:"follows,omitempty"`
-	// StoredIn is the run that has a stream's files.
-	StoredIn string `json:"storedIn,omitempty"`
+	// StoredIn is the run that has a stream's files. If they are an increment, FullCopyIn is the run that began its chain.
+	StoredIn   string `json:"storedIn,omitempty"`
+	FullCopyIn string `json:"fullCopyIn,omitempty"`
+	// Created is when a stream was created, and Taken is when the backup had read it. Format 2 has neither.
+	Created time.Time `json:"created,omitzero"`
+	Taken   time.Time `json:"taken,omitzero"`
+	// Line is the same for copies of which each has inherited only from the one before it. It can be empty.
+	Line string `json:"line,omitempty"`
 }
 
 // IsIncomplete reports whether the backup could not read a part of the item. Problem says which.
@@ -78,6 +86,13 @@ type Item struct {
 	task.Upkeep
 	Fingerprint  string `json:"fingerprint,omitempty"`
 	LastSequence uint64 `json:"lastSequence,omitempty"`
+	// Pieces has the earlier archives that an increment needs, oldest first.
+	Pieces []Piece `json:"pieces,omitempty"`
+	// Through and Archived are Piece.Through and Piece.Messages of the copy's own archive. No message up to Through is
+	// later than Newest.
+	Through  uint64    `json:"through,omitempty"`
+	Archived uint64    `json:"archived,omitempty"`
+	Newest   time.Time `json:"newest,omitzero"`
 	// Lost has some sequences that a server has lost. LostBy is its name if other replicas may have them.
 	Lost   []uint64 `json:"lost,omitempty"`
 	LostBy string   `json:"lostBy,omitempty"`
@@ -265,7 +280,7 @@ func (run *Run) add(folder, file string) {
 
 // describe loads a run's manifest, or else its start marker, and the summaries of its committed copies.
 func (r *Repository) describe(ctx context.Context, run *Run) error {
-	err := r.load(ctx, path.Join(catalogFolder, run.Name, manifestFile), &run.Manifest)
+	err := r.loadManifest(ctx, run)
 	run.Ended = err == nil
 	if failure.Reason(err) == task.Corrupt {
 		err = IgnoreDamage(r.load(ctx, path.Join(catalogFolder, run.Name, startedFile), &run.Manifest))
@@ -287,6 +302,19 @@ func (r *Repository) describe(ctx context.Context, run *Run) error {
 		}
 	}
 	return nil
+}
+
+// loadManifest downloads a manifest only once, because it never changes. A prune reads the catalog three times.
+func (r *Repository) loadManifest(ctx context.Context, run *Run) error {
+	if known, isKnown := r.manifests.Load(run.Name); isKnown {
+		run.Manifest, _ = known.(Manifest)
+		return nil
+	}
+	err := r.load(ctx, path.Join(catalogFolder, run.Name, manifestFile), &run.Manifest)
+	if err == nil {
+		r.manifests.Store(run.Name, run.Manifest)
+	}
+	return err
 }
 
 // IgnoreDamage returns nil for the error of a file that is missing or damaged, and that the caller can do without.
@@ -381,6 +409,8 @@ func (catalog Catalog) History(folder string) (history []retention.Copy) {
 			state.Suspected = c.Suspected
 			state.Weight = c.Weight
 			state.Gaps = c.Gaps
+			state.AllowsGaps = c.Kind == task.Stream && !c.DeniesGaps
+			state.Chain = c.Chain()
 			history = append(history, state)
 		} else if run.Omits(folder) {
 			state.Verified = true

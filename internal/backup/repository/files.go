@@ -179,8 +179,12 @@ type envelope struct {
 	Content json.RawMessage `json:"content"`
 }
 
-// format is the version of the catalog's files.
-const format = 2
+// format is the version of the catalog's files. Format 2 is the same, without increments and lines. A program that
+// knows only that one must not prune a newer copy, because it would remove the pieces.
+const (
+	format       = 3
+	oldestFormat = 2
+)
 
 // publish writes a value atomically. A record appears only after everything written before is durable. S3 needs no help
 // with either.
@@ -222,7 +226,7 @@ func (r *Repository) load(ctx context.Context, name string, value any) error {
 	if err != nil || hashOf(sealed.Content) != sealed.SHA256 {
 		return failure.New(task.Corrupt, "%s is damaged", name)
 	}
-	if sealed.Format != format {
+	if sealed.Format < oldestFormat || sealed.Format > format {
 		return failure.New(task.Corrupt, "%s has format %d, which needs a newer Holdfast", name, sealed.Format)
 	}
 	return failure.Wrap(task.Corrupt, json.Unmarshal(sealed.Content, value))

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nats-io/jsm.go"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/retention"
@@ -38,7 +37,7 @@ func (r *Repository) Pin(ctx context.Context, restoreID string, copies []task.It
 	runs := pins{}
 	for _, item := range copies {
 		folder := Summary{Item: item}.Folder()
-		runs[folder] = append(runs[folder], item.Run)
+		runs[folder] = slices.Concat(runs[folder], []string{item.Run}, item.Later)
 	}
 	name := fmt.Sprintf("%s/%s%d", pinsFolder, pinPrefix(restoreID), time.Now().Add(pinLifetime).UnixNano())
 	return r.publish(ctx, name, runs)
@@ -253,92 +252,31 @@ func (p pruner) collect(ctx context.Context, before Catalog, stored []string) er
 	}
 
 	for _, run := range stored {
+		if catalog.Find(run).hasAllCopies() { // its files all have an entry
+			continue
+		}
 		sweepErr := p.sweep(ctx, runsFolder+"/"+run, keeps)
 		err = cmp.Or(err, sweepErr)
 	}
 	return cmp.Or(err, unknown)
 }
 
+// hasAllCopies reports whether a run, which may be nil, has ended without a failure, and has lost no copy since.
+func (run *Run) hasAllCopies() bool {
+	if run == nil || !run.Ended || len(run.Missing) > 0 {
+		return false
+	}
+	for folder := range run.Items {
+		if run.Copies[folder] == nil {
+			return false
+		}
+	}
+	return true
+}
+
 func (catalog Catalog) entry(name, folder string) *Copy {
 	if run := catalog.Find(name); run != nil {
 		return run.Copies[folder]
-	}
-	return nil
-}
-
-// itemNeeds is the progress in finding the files that the copies of one item need.
-type itemNeeds struct {
-	// unread has the retained copies that pruner.needed does not reflect yet, oldest first.
-	unread []*Copy
-	// isUnknown is true if any file may be needed.
-	isUnknown bool
-}
-
-func (catalog Catalog) needsOf(folder string, pinned []string) *itemNeeds {
-	needs := &itemNeeds{}
-	for _, run := range pinned {
-		if c := catalog.entry(run, folder); c == nil || !c.Committed { // a restore has read the record just in time
-			needs.isUnknown = true
-		}
-	}
-	for _, run := range catalog {
-		if c := run.Copies[folder]; c != nil && c.Committed {
-			needs.unread = append(needs.unread, c)
-		}
-	}
-	return needs
-}
-
-// isNeeded reports whether a copy may have inherited the file. It reads copies only until one has, so an item that has
-// lost no object takes a single one. Only hashes of the names stay in memory, and a collision merely retains a file.
-func (p pruner) isNeeded(ctx context.Context, needs *itemNeeds, name string) (bool, error) {
-	_, folder, file := splitPath(name)
-	if needs.isUnknown {
-		return true, nil
-	}
-	if file == indexFile || file == listFile { // each copy has its own
-		return false, nil
-	}
-
-	for !p.needed.has(maphash.String(p.seed, name)) {
-		if len(needs.unread) == 0 {
-			return false, nil
-		}
-		c := needs.unread[0]
-		needs.unread = needs.unread[1:]
-		if err := p.eachFile(ctx, c, func(name string) { p.needed.add(maphash.String(p.seed, name)) }); err != nil {
-			needs.isUnknown = true
-			return true, fmt.Errorf("%w. No data of %s is pruned until that copy expires, you repair it, or you discard "+
-				"it by deleting %s", err, folder, p.stored(c.file(recordFile)))
-		}
-	}
-	return true, nil
-}
-
-// eachFile visits the files that a copy has inherited.
-func (r *Repository) eachFile(ctx context.Context, c *Copy, visit func(name string)) error {
-	if c.Summary != nil && c.Kind == task.Stream {
-		for _, name := range []string{jsm.SnapshotMetaFile, jsm.SnapshotDataFile} { // a legacy archive is never inherited
-			visit(c.Path(c.StoredIn, name))
-		}
-		return nil
-	}
-
-	var record Item
-	if err := r.load(ctx, c.file(recordFile), &record); err != nil {
-		return err
-	}
-	if record.Kind == task.Secrets {
-		return nil
-	}
-
-	for object, err := range r.Objects(ctx, record) {
-		if err != nil {
-			return err
-		}
-		if object.Run != c.run {
-			visit(record.ObjectPath(object))
-		}
 	}
 	return nil
 }

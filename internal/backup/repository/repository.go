@@ -18,6 +18,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
@@ -55,6 +56,8 @@ type Repository struct {
 	room        room
 	transferred atomic.Int64
 	visited     atomic.Int64
+	// manifests has each Manifest that was read, by the name of its run.
+	manifests sync.Map
 }
 
 // Open connects to a destination and checks the encryption key against what it contains. It writes nothing there.

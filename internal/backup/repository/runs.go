@@ -76,21 +76,6 @@ func (d *Draft) Earlier(item Item) (base *Copy, unfinished []*Copy) {
 	return base, unfinished
 }
 
-// maxSharingCopies is the number of copies at which a stream needs a second archive, because the damage of one file
-// would destroy them all.
-const maxSharingCopies = 3
-
-// HasOneArchive reports whether a stream has at least maxSharingCopies copies, and all share one archive.
-func (d *Draft) HasOneArchive(item Item) bool {
-	var archives []string
-	for _, run := range d.earlier {
-		if c := run.Copy(item.Folder()); c != nil && !c.IsDamaged() {
-			archives = append(archives, c.StoredIn)
-		}
-	}
-	return len(archives) >= maxSharingCopies && len(slices.Compact(archives)) == 1
-}
-
 // Base returns the record of a copy from which to inherit. It is zero if there is no copy, or no intact record.
 func (d *Draft) Base(ctx context.Context, c *Copy) (record Item, err error) {
 	if c != nil {
@@ -112,12 +97,14 @@ func (d *Draft) Commit(ctx context.Context, item Item) error {
 			base.Entries, base.Run)
 	}
 	item.Finished = time.Now().UTC()
+	item.Line = d.lineOf(item.Folder())
 	return d.publish(ctx, d.Entry(item).file(recordFile), item)
 }
 
 // End records what the run has and what it lacks.
 func (d *Draft) End(ctx context.Context, committed []Summary, missing []task.Item) error {
 	for _, item := range committed {
+		item.Line = d.lineOf(item.Folder())
 		d.manifest.Items[item.Folder()] = &item
 	}
 	d.manifest.Missing = missing

@@ -29,7 +29,7 @@ func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, v
 	}
 
 	chosen := verified[0]
-	earlier, why := beforeLoss(verified, vanished)
+	earlier, why := beforeLoss(verified, vanished, choice)
 	switch choice {
 	case task.Newest:
 		return chosen.Run, checkUnfinished(onlyVerified(copies), chosen), false
@@ -75,7 +75,7 @@ func checkNewest(newestFirst []Copy, chosen Copy) string {
 
 // beforeLoss returns the index of the last copy from before the latest loss, and the sign of that loss. The schedule
 // may have backed up the emptied servers before the user restores.
-func beforeLoss(verified []Copy, vanished bool) (int, string) {
+func beforeLoss(verified []Copy, vanished bool, choice task.Choice) (int, string) {
 	newest := verified[0]
 	factor := int64(suspectShrinkage)
 	if vanished { // the disappearance is the loss, unless the item was emptied before
@@ -85,7 +85,11 @@ func beforeLoss(verified []Copy, vanished bool) (int, string) {
 		return i, "its newest copy has less than half the entries of that in " + verified[i].Run
 	}
 
-	isMoreComplete := func(c Copy) bool { return !c.Partial && (newest.Partial || c.Gaps < newest.Gaps) }
+	// A message that a client may have deleted is a loss only with other evidence, or if the user says that there was one.
+	isMoreComplete := func(c Copy) bool {
+		gapsAreLoss := !c.AllowsGaps || newest.Suspected || choice == task.BeforeLoss
+		return !c.Partial && (newest.Partial || gapsAreLoss && c.Gaps < newest.Gaps)
+	}
 	i := slices.IndexFunc(verified, isMoreComplete)
 	if i == -1 {
 		return 0, ""

@@ -30,10 +30,14 @@ type Copy struct {
 	Suspected bool
 	// WasVerified is true if the copy has ever passed a verification. One damaged file leaves the rest of it usable.
 	WasVerified bool
-	// Gaps counts the messages that are missing within a stream for no reason in its configuration. A client may have
-	// deleted them, but a server that drops a damaged block while it starts leaves no other trace. For identities, it
+	// Gaps counts the messages that are missing within a stream for no reason in its configuration. For identities, it
 	// counts the seeds that were replaced.
 	Gaps int
+	// AllowsGaps means that clients can delete messages. A later gap is then no evidence of damage, although it is the
+	// only trace of a damaged block that a server has dropped while it started.
+	AllowsGaps bool
+	// Chain is the same for the copies of a stream that can share a file. It is empty for other items.
+	Chain string
 	// Pinned is true while a restore reads the copy. Released is true if the user has given up its hold.
 	Pinned, Released bool
 	// Weight falls when the item loses data. It is usually the number of entries.
@@ -72,6 +76,7 @@ func onlyFinished(copies []Copy) []Copy {
 //   - the newest verified copy, and every copy after it
 //   - the copies that the policy would keep if there were no unfinished ones
 //   - pinned copies
+//   - a spare copy, if the others all depend on one file
 //   - the copies of another writer that are not adopted, which do not count for the policy either
 func Expired(copies []Copy, policy task.Retention, now time.Time) (expired []string, held map[string]string) {
 	if policy.KeepsAll() {
@@ -107,7 +112,34 @@ func Expired(copies []Copy, policy task.Retention, now time.Time) (expired []str
 			expired = append(expired, c.Run)
 		}
 	}
-	return expired, held
+
+	spare := spareCopy(covered, expired)
+	return slices.DeleteFunc(expired, func(run string) bool { return run == spare }), held
+}
+
+// spareCopy returns the newest expired copy of another chain, if several verified copies remain and all belong to one.
+// Otherwise one damaged file would destroy them all.
+func spareCopy(newestFirst []Copy, expired []string) string {
+	var remaining, others []Copy
+	for _, c := range onlyFinished(onlyVerified(newestFirst)) {
+		_, isExpired := slices.BinarySearch(expired, c.Run)
+		switch {
+		case c.Chain == "":
+		case !isExpired:
+			remaining = append(remaining, c)
+		case !c.Released:
+			others = append(others, c)
+		}
+	}
+
+	isOfOtherChain := func(c Copy) bool { return c.Chain != remaining[0].Chain }
+	if len(remaining) <= 1 || slices.ContainsFunc(remaining, isOfOtherChain) {
+		return ""
+	}
+	if i := slices.IndexFunc(others, isOfOtherChain); i != -1 {
+		return others[i].Run
+	}
+	return ""
 }
 
 // withoutEndedAbsences drops the runs in which the item was absent, if it came back afterwards.
@@ -128,6 +160,7 @@ func withoutEndedAbsences(newestFirst []Copy) []Copy {
 // keep applies the policy without checking which schedule wrote the copies.
 func keep(kept map[string]bool, newestFirst []Copy, policy task.Retention, now time.Time) {
 	var verified, finished int
+	hasDaily := map[string]bool{}
 	for _, c := range newestFirst {
 		newer := finished
 		if c.Unfinished { // it pushes out only other unfinished copies
@@ -136,8 +169,15 @@ func keep(kept map[string]bool, newestFirst []Copy, policy task.Retention, now t
 
 		isCounted := (c.Verified || c.WasVerified) && newer < policy.KeepLast
 		isRecent := policy.KeepFor > 0 && now.Sub(c.Started) <= policy.KeepFor
-		if newer == 0 || isCounted || isRecent || c.Pinned {
+		day := c.Started.UTC().Format(time.DateOnly)
+		isDaily := !hasDaily[day] && policy.KeepDailyFor > 0 && now.Sub(c.Started) <= policy.KeepDailyFor &&
+			(c.Verified || c.WasVerified) && !c.Unfinished && !c.Absent
+		if newer == 0 || isCounted || isRecent || isDaily || c.Pinned {
 			kept[c.Run] = true
+		}
+
+		if isDaily && c.Verified {
+			hasDaily[day] = true
 		}
 		if c.Verified {
 			verified++
@@ -174,22 +214,33 @@ func hold(reasons map[string]string, newestFirst []Copy, count int) {
 	}
 }
 
-// maxGapHolds bounds the holds for a stream whose clients delete messages all the time.
+// maxGapHolds bounds the holds for gaps that no client can have made.
 const maxGapHolds = 3
 
-// holdBeforeGaps holds the copies after which the gaps grew most, until the stream is as complete again.
+// holdBeforeGaps holds the copies after which the gaps grew most, until the stream is as complete again. Clients can
+// delete messages all the time, so the gaps that they may have made hold only one copy.
 func holdBeforeGaps(reasons map[string]string, newestFirst []Copy) {
-	growth := map[string]int{}
+	allowed := map[string]int{}
+	unexplained := map[string]int{}
 	for i := 1; i < len(newestFirst); i++ {
 		c := newestFirst[i]
 		replaces := func(newer Copy) bool { return newer.Gaps <= c.Gaps && c.Weight <= collapse*newer.Weight }
-		if more := newestFirst[i-1].Gaps - c.Gaps; more > 0 && !slices.ContainsFunc(newestFirst[:i], replaces) {
-			growth[c.Run] = more
+		switch more := newestFirst[i-1].Gaps - c.Gaps; {
+		case more <= 0 || slices.ContainsFunc(newestFirst[:i], replaces):
+		case c.AllowsGaps:
+			allowed[c.Run] = more
+		default:
+			unexplained[c.Run] = more
 		}
 	}
+	holdLargest(reasons, allowed, 1)
+	holdLargest(reasons, unexplained, maxGapHolds)
+}
+
+func holdLargest(reasons map[string]string, growth map[string]int, count int) {
 	runs := slices.Sorted(maps.Keys(growth))
 	slices.SortStableFunc(runs, func(a, b string) int { return cmp.Compare(growth[b], growth[a]) })
-	for _, run := range runs[:min(len(runs), maxGapHolds)] {
+	for _, run := range runs[:min(len(runs), count)] {
 		reasons[run] = LastComplete
 	}
 }

@@ -19,17 +19,19 @@ var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 // daily returns one copy per word, in the runs a, b, c and so on. The last started now. A word is a weight, or "-" for
 // an absent item. The suffix "?" marks an unverified copy, "!" a pinned one, "~" a partial one, "^" a released one, "x"
 // a damaged one, and "*" one of another writer, which differs for each number of asterisks. "v" marks one that was
-// verified earlier, "s" one of a suspected stream, "u" an unfinished one, and each "_" is a gap.
+// verified earlier, "s" one of a suspected stream, "u" an unfinished one, and each "_" is a gap. "d" marks
+// one whose clients may delete messages. A capital letter names its chain.
 func daily(words string) (copies []Copy) {
 	all := strings.Fields(words)
 	for i, word := range all {
 		has := func(mark string) bool { return strings.Contains(word, mark) }
-		weight, _ := strconv.ParseInt(strings.TrimRight(word, "?!~^*xvsu_"), 10, 64)
+		weight, _ := strconv.ParseInt(strings.TrimRight(word, "?!~^*xvsu_dAB"), 10, 64)
 		copies = append(copies, Copy{
 			Run: string(rune('a' + i)), Started: now.Add(-time.Duration(len(all)-1-i) * day), Weight: weight,
 			Verified: !has("?"), Pinned: has("!"), Released: has("^"), Absent: has("-"),
 			Partial: has("~") || has("u"), Unfinished: has("u"),
 			WasVerified: has("v"), Suspected: has("s"), Gaps: strings.Count(word, "_"),
+			AllowsGaps: has("d"), Chain: strings.Trim(word, "0123456789-?!~^*xvsu_d"),
 			Damaged: has("x"), Writer: strings.Repeat("*", strings.Count(word, "*")),
 		})
 	}
@@ -105,6 +107,13 @@ func TestExpired(t *testing.T) {
 		"before a gap":                        {runs: "5 5 5_ 5_", policy: last(1), expired: "ac"},
 		"a loss after a deleted message":      {runs: "5_ 9_ 9_ 6____ 6____", policy: last(1), expired: "abd"},
 		"the three largest gaps":              {runs: "5 5_ 5__ 5___ 5____ 5______", policy: last(1), expired: "cd"},
+		"deletions hold one copy":             {runs: "5d 5d_ 5d____ 5d_____ 5d______", policy: last(1), expired: "acd"},
+		"a spare of another chain":            {runs: "5A 5A 5B 5B 5B", policy: last(2), expired: "ac"},
+		"two chains need no spare":            {runs: "5A 5A 5B", policy: last(2), expired: "a"},
+		"one copy gets no spare":              {runs: "5A 5B", policy: last(1), expired: "a"},
+		"a damaged copy is no spare":          {runs: "5A 5?xA 5B 5B", policy: last(2), expired: "b"},
+		"held copies get a spare":             {runs: "5A 5B 5B - -", policy: last(2)},
+		"the spare goes with them":            {runs: "5A 5^B 5^B - -", policy: last(2), expired: "abc"},
 		"the gap is closed":                   {runs: "50 50_ 5", policy: last(1), expired: "ab"},
 		"a gap, then recreated":               {runs: "51 51_ 51_ 5", policy: last(1), expired: "b"},
 		"complete again":                      {runs: "5 5~ 5", policy: last(1), expired: "ab"},
@@ -159,6 +168,28 @@ func TestGoodRunsOutlastAnyNumberOfPrunes(t *testing.T) {
 	}
 }
 
+func TestOldCopiesAreThinnedToOneADay(t *testing.T) {
+	const perDay = 4
+	policy := task.Retention{KeepFor: day, KeepDailyFor: 3 * day}
+	var kept []Copy
+	for i := range 6 * perDay {
+		started := now.Add(time.Duration(i) * day / perDay)
+		name := started.Format("02T15")
+		kept = append(kept, Copy{Run: name, Started: started, Verified: name != "04T18", Weight: 5})
+		expired := expire(kept, policy, started)
+		kept = slices.DeleteFunc(kept, func(run Copy) bool { return slices.Contains(expired, run.Run) })
+	}
+
+	var got []string
+	for _, c := range kept {
+		got = append(got, c.Run)
+	}
+	want := []string{"03T18", "04T12", "05T18", "06T00", "06T06", "06T12", "06T18"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("kept runs (-want +got):\n%s", diff)
+	}
+}
+
 func TestRunsOfAnotherWriterNeverExpireByThemselves(t *testing.T) {
 	if expired := expire(daily("5* 5* 5"), task.Retention{KeepLast: 1}, now.Add(3650*day)); len(expired) > 0 {
 		t.Errorf("expired %v", expired)
@@ -207,6 +238,10 @@ func TestChoose(t *testing.T) {
 		{copies: "15 15~", choice: task.BeforeLoss, run: "b"},
 		{copies: "9 15_ 12__", choice: task.BeforeLoss, run: "b"},
 		{copies: "15_ 12_", run: "b"},
+		{copies: "15 14_", run: "b", doubt: "last complete copy is in a"},
+		{copies: "15d 14d_", run: "b"},
+		{copies: "15d 14d_", choice: task.BeforeLoss, run: "a"},
+		{copies: "15d 14ds_", run: "b", doubt: "last complete copy is in a"},
 		{copies: "15~ 12~", run: "b"},
 		{copies: "5 9?~", run: "a", doubt: "in b is incomplete"},
 		{copies: "5 9?x", run: "a", doubt: "in b is damaged"},

@@ -2,9 +2,12 @@ package sources
 
 import (
 	"encoding/json"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 const (
@@ -17,7 +20,23 @@ const (
 
 // allowedSubjects returns the subjects to which a Job publishes. Without streams to restore, no request changes
 // anything, but the user still can: the server publishes its reply to any subject that a request names.
-func allowedSubjects(domain string, restored []task.Target) (subjects []string) {
+func allowedSubjects(domain string, restored []task.Target) []string {
+	subjects := subjectsOf(domain, restored)
+	if encoded, _ := json.Marshal(subjects); len(encoded) <= maxSubjectsSize { // strings always encode
+		return subjects
+	}
+
+	var wildcards []task.Target
+	if !lists.All(restored, task.Target.IsNarrowed) {
+		wildcards = append(wildcards, task.Target{As: "*", Overwrite: true})
+	}
+	if slices.ContainsFunc(restored, task.Target.IsNarrowed) {
+		wildcards = append(wildcards, task.Target{As: "*", OnlyMissing: true})
+	}
+	return subjectsOf(domain, wildcards)
+}
+
+func subjectsOf(domain string, restored []task.Target) (subjects []string) {
 	// A restore checks origins, followers and limits, and compares the consumers.
 	requests := []string{"STREAM.LIST", "STREAM.INFO.*", "INFO", "CONSUMER.NAMES.*", "CONSUMER.LIST.*"}
 	subjects = []string{"$JS.SNAPSHOT.ACK.>"}
@@ -28,6 +47,16 @@ func allowedSubjects(domain string, restored []task.Target) (subjects []string) 
 	}
 
 	for _, stream := range restored {
+		if stream.IsNarrowed() { // it reads and writes the entries of a key-value bucket
+			entries := "$KV." + strings.TrimPrefix(stream.As, "KV_") + ".>"
+			requests = append(requests, "STREAM.MSG.GET."+stream.As)
+			subjects = append(subjects, entries)
+			if domain != "" {
+				subjects = append(subjects, "$JS."+domain+".API."+entries)
+			}
+			continue
+		}
+
 		for _, verb := range []string{"SNAPSHOT", "RESTORE", "DELETE", "UPDATE"} {
 			requests = append(requests, "STREAM."+verb+"."+stream.As)
 		}
@@ -43,12 +72,6 @@ func allowedSubjects(domain string, restored []task.Target) (subjects []string) 
 		if domain != "" {
 			subjects = append(subjects, "$JS."+domain+".API."+request)
 		}
-	}
-
-	encoded, _ := json.Marshal(subjects) // strings always encode
-	namesStreams := len(restored) > 0 && restored[0].As != "*"
-	if namesStreams && len(encoded) > maxSubjectsSize {
-		return allowedSubjects(domain, []task.Target{{As: "*", Overwrite: true}})
 	}
 	return subjects
 }

@@ -17,7 +17,11 @@ import (
 func TestSecurityPolicyListsTheSubjectsOfAJob(t *testing.T) {
 	page := string(must.Return(os.ReadFile("../../../SECURITY.md"))(t))
 
-	for job, restored := range map[string][]task.Target{"Backup": nil, "Restore": {{As: "*", Overwrite: true}}} {
+	for job, restored := range map[string][]task.Target{
+		"Backup":                       nil,
+		"Restore":                      {{As: "*", Overwrite: true}},
+		"Restore of key-value entries": {{As: "*", OnlyMissing: true}},
+	} {
 		want := "| " + job + " | `" + strings.Join(allowedSubjects("", restored), "`, `") + "` |"
 		if !strings.Contains(page, want) {
 			t.Errorf("SECURITY.md lacks this row:\n%s", want)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"io"
 	"slices"
 
 	"github.com/nats-io/jsm.go/backup"
@@ -36,9 +35,9 @@ func (c *archivedConsumer) retains(sequence uint64) bool {
 }
 
 // read counts those of an archive, whose consumers precede its messages.
-func (a *acknowledged) read(from io.Reader) error {
+func (a *acknowledged) read(ctx context.Context, from *archive) error {
 	*a = acknowledged{byFilter: gsl.NewSublist[*archivedConsumer](), byName: map[string]*archivedConsumer{}}
-	return walk(from, func(entry backup.Item) error {
+	return from.each(ctx, func(entry backup.Item) error {
 		switch entry := entry.(type) {
 		case *backup.Consumer:
 			return a.addConsumer(entry)
@@ -116,7 +115,7 @@ func (a *archive) findDeadLetters(ctx context.Context, consumers []savedConsumer
 	if a.legacy || !drains(a.Config) || !slices.ContainsFunc(consumers, limitsDeliveries) {
 		return nil
 	}
-	return a.read(ctx, a.done.read)
+	return a.done.read(ctx, a)
 }
 
 // readAcknowledged downloads the copy again.
@@ -133,6 +132,6 @@ func (r *Restore) readAcknowledged(ctx context.Context) (done acknowledged, err 
 	}
 	defer a.close()
 
-	err = a.read(ctx, done.read)
+	err = done.read(ctx, a)
 	return done, err
 }

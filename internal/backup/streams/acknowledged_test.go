@@ -47,7 +47,7 @@ func TestOnlyMessagesThatTheCopyAcknowledgesMayBeGone(t *testing.T) {
 	r := &Restore{Client: client, Target: task.Target{As: "QUEUE"}}
 	r.Item.LastSequence = a.State.LastSeq
 	var done acknowledged
-	must.Do(done.read(a.open()))
+	must.Do(done.read(t.Context(), a))
 	stored := func() uint64 { return must.Get(client.describe(t.Context(), "QUEUE")).State.Msgs }
 	found := func() int64 { return must.Get(r.surveyTarget(t.Context(), a.Config, done)).alive }
 

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/klauspost/compress/s2"
 	"github.com/nats-io/jsm.go"
@@ -26,8 +26,6 @@ const (
 	// toEndOfFile is a length that no archive reaches.
 	toEndOfFile      = 1 << 62
 	spoolBufferBytes = 1 << 20
-	// maxGaps bounds the memory for the gaps among which lost messages are searched.
-	maxGaps = 500_000
 	// legacyCopies is how often a legacy stream can be in the scratch directory: as an archive, in a throwaway server,
 	// and converted.
 	legacyCopies = 3
@@ -39,41 +37,62 @@ type archive struct {
 	// An archive that can be read has either a local file, or a function that downloads it.
 	file     *repository.ScratchFile
 	download func(ctx context.Context, use func(io.Reader) error) error
+	// entries is set if the content is put together from several files.
+	entries func(ctx context.Context, visit visitor) error
 	// legacy is true for the format of servers before 2.15, a tar file of the stream's directory.
 	legacy bool
 	// messages and tombstones are counted when a snapshot is taken, unless it is legacy.
 	messages, tombstones uint64
+	// inherited is the number of those messages that an increment leaves in earlier pieces.
+	inherited uint64
 	// appended is the number of messages that were added to complete the snapshot.
-	appended uint64
-	// consumers has the hashes of their configurations and states.
-	consumers []string
+	appended  uint64
+	consumers int
 	// end is the last sequence of the snapshot itself, without messages that were added.
 	end uint64
-	// gaps has the first sequence of each gap between messages, up to maxGaps. next follows the last message.
-	gaps []uint64
-	next uint64
+	// inventory has the counted messages until it reaches maxDetails spans, and newest is the latest of their times.
+	inventory inventory
+	newest    time.Time
 	// done is set by findDeadLetters.
 	done acknowledged
 }
 
-// count counts an entry, and leaves it readable.
-func (a *archive) count(entry backup.Item) error {
-	switch entry := entry.(type) {
-	case *backup.Message:
-		return a.countMessage(entry)
-	case *backup.Consumer:
-		a.consumers = append(a.consumers, fmt.Sprintf("%x", sha256.Sum256(entry.Data)))
+// A visitor receives the entries of an archive. The body of a message is readable only during the call.
+type visitor = func(backup.Item) error
+
+// counting returns a visitor that counts each entry, and passes it on.
+func (a *archive) counting(visit visitor) visitor {
+	return func(entry backup.Item) error {
+		switch entry := entry.(type) {
+		case *backup.Message:
+			if err := a.countMessage(entry); err != nil {
+				return err
+			}
+		case *backup.Consumer:
+			a.consumers++
+		}
+		return visit(entry)
 	}
-	return nil
 }
 
-// countMessage counts a message. A tombstone is what remains of a deleted key or object.
+// lacksMessages reports whether messages were removed before they could be read.
+func (a *archive) lacksMessages() bool { return a.messages < a.State.Msgs }
+
+// hasInventory reports whether the inventory is complete.
+func (a *archive) hasInventory() bool {
+	return !a.legacy && a.inventory.messages.count() == a.messages && a.inventory.tombstones.count() == a.tombstones
+}
+
+// countMessage counts a message, and leaves it readable. A tombstone is what remains of a deleted key or object.
 func (a *archive) countMessage(message *backup.Message) error {
-	if a.messages > 0 && message.Seq != a.next && len(a.gaps) < maxGaps {
-		a.gaps = append(a.gaps, a.next)
-	}
 	a.messages++
-	a.next = message.Seq + 1
+	if len(a.inventory.messages) <= maxDetails {
+		a.inventory.messages.add(message.Seq, message.Seq)
+	}
+	if stored := time.Unix(0, message.Ts); stored.After(a.newest) {
+		a.newest = stored.UTC()
+	}
+
 	isKey := strings.HasPrefix(message.Subject, "$KV.") && message.HdrSize > 0 && message.PayloadSize == 0
 	isObject := strings.HasPrefix(message.Subject, "$O.") && strings.Contains(message.Subject, ".M.")
 	if !isKey && !isObject {
@@ -82,8 +101,12 @@ func (a *archive) countMessage(message *backup.Message) error {
 
 	body, err := io.ReadAll(message.Body)
 	message.Body = bytes.NewReader(body)
-	if tombstone.Match(body) {
-		a.tombstones++
+	if !tombstone.Match(body) {
+		return err
+	}
+	a.tombstones++
+	if len(a.inventory.tombstones) <= maxDetails {
+		a.inventory.tombstones.add(message.Seq, message.Seq)
 	}
 	return err
 }
@@ -94,7 +117,15 @@ func (a *archive) close() { a.file.Close() }
 
 func (a *archive) open() io.Reader { return io.NewSectionReader(a.file, 0, toEndOfFile) }
 
-// read passes the content to use. That of a download is checked only when read returns.
+// each visits the entries of an archive in the current format. They are checked only when each returns.
+func (a *archive) each(ctx context.Context, visit visitor) error {
+	if a.entries != nil {
+		return a.entries(ctx, visit)
+	}
+	return a.read(ctx, func(from io.Reader) error { return walk(from, visit) })
+}
+
+// read passes the archive's own file to use. A download is checked only when read returns.
 func (a *archive) read(ctx context.Context, use func(io.Reader) error) error {
 	if a.file != nil {
 		return use(a.open())
@@ -124,15 +155,25 @@ func legacyScratch(item repository.Item) int64 {
 
 // fetch returns the archive of a copy. It downloads and checks a legacy one at once, and any other on each read.
 func fetch(ctx context.Context, repo *repository.Repository, item repository.Item) (a *archive, err error) {
-	a = &archive{legacy: isLegacy(item)}
-	name := item.Path(item.StoredIn, a.fileName())
-	digest := item.Files[a.fileName()]
-	a.download = func(ctx context.Context, use func(io.Reader) error) error { return repo.Stream(ctx, name, digest, use) }
+	own := item.Archive()
+	a = &archive{legacy: isLegacy(item), download: downloader(repo, item, own)}
+	if len(item.Pieces) > 0 {
+		a.entries = chain{repo: repo, item: item}.each
+	}
 	a.description, err = fetchDescription(ctx, repo, item)
 	if err == nil && a.legacy {
-		a.file, err = repo.Fetch(ctx, name, digest)
+		a.file, err = repo.Fetch(ctx, item.Path(own.Run, own.File), own.Digest)
 	}
 	return a, err
+}
+
+// downloader returns archive.download for a piece of a copy.
+func downloader(
+	repo *repository.Repository, item repository.Item, piece repository.Piece,
+) func(context.Context, func(io.Reader) error) error {
+	return func(ctx context.Context, use func(io.Reader) error) error {
+		return repo.Stream(ctx, item.Path(piece.Run, piece.File), piece.Digest, use)
+	}
 }
 
 func fetchDescription(ctx context.Context, repo *repository.Repository, item repository.Item) (description, error) {
@@ -147,7 +188,7 @@ func fetchDescription(ctx context.Context, repo *repository.Repository, item rep
 }
 
 // walk visits the entries of an archive up to its end marker.
-func walk(from io.Reader, visit func(backup.Item) error) error {
+func walk(from io.Reader, visit visitor) error {
 	decoder := backup.NewDecoder(from)
 	for {
 		entry, err := decoder.Next()

@@ -2,7 +2,6 @@ package streams
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,10 +9,9 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
+	"time"
 
 	"github.com/nats-io/jsm.go"
-	"github.com/nats-io/jsm.go/api"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
@@ -21,8 +19,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 )
 
-// Backup writes a stream to a run, unless the previous copy is the same, and returns the item with its totals. It
-// returns nil if the stream was deleted.
+// Backup writes what the previous copy of a stream lacks to a run, and returns the item with its totals. It returns nil
+// if the stream was deleted.
 func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repository.Item) (*repository.Item, error) {
 	entry, _ := draft.Earlier(item)
 	base, err := draft.Base(ctx, entry)
@@ -66,6 +64,9 @@ type capture struct {
 	before  *description
 	archive *archive
 	item    repository.Item
+	// consumers and fingerprint are set by observe.
+	consumers   map[string]consumerInfo
+	fingerprint string
 }
 
 // run returns the new copy, or nil if the stream was deleted.
@@ -88,24 +89,37 @@ func (s *capture) run(ctx context.Context, of scope) (*repository.Item, error) {
 	if err != nil || isDeleted {
 		return nil, err
 	}
+
+	s.item.Taken = time.Now().UTC()
 	if s.item.StoredIn != s.draft.Run {
 		return &s.item, nil
 	}
+	return &s.item, s.storeDescription(ctx)
+}
 
+// storeDescription adds the small files that accompany a new archive.
+func (s *capture) storeDescription(ctx context.Context) error {
 	meta, err := json.MarshalIndent(s.archive.description, "", "  ")
-	if err == nil {
-		s.item.Files[jsm.SnapshotMetaFile], err = s.draft.PutBytes(ctx, s.path(jsm.SnapshotMetaFile), meta)
+	files := map[string][]byte{jsm.SnapshotMetaFile: meta}
+	if s.archive.hasInventory() {
+		files[repository.SequencesFile] = s.archive.inventory.encode()
 	}
-	return &s.item, err
+	for name, data := range files {
+		if err == nil {
+			s.item.Files[name], err = s.draft.PutBytes(ctx, s.path(name), data)
+		}
+	}
+	return err
 }
 
 func (s *capture) path(file string) string { return s.blank.Path(s.draft.Run, file) }
 
-// attempt inherits or stores the archive.
+// attempt continues the previous copy, or stores a full one.
 func (s *capture) attempt(ctx context.Context) error {
 	if s.client.readsArchives() {
-		isInherited, err := s.inherit(ctx)
-		if err == nil && !isInherited {
+		err := s.continueBase(ctx)
+		if needsFullCopy(err) && ctx.Err() == nil {
+			slog.Info("Taking a full copy", "stream", s.scope.stream, "reason", err)
 			err = s.store(ctx)
 		}
 		if !errors.Is(err, errLegacy) {
@@ -138,36 +152,13 @@ func (s *capture) store(ctx context.Context) error {
 	return err
 }
 
-// inherit takes the files of the previous copy if a snapshot shows no difference, and reports whether it did.
-func (s *capture) inherit(ctx context.Context) (bool, error) {
-	state := s.before.State
-	looksSame := s.base.Fingerprint != "" && state.LastSeq == s.base.LastSequence && int64(state.Bytes) == s.base.Bytes
-	if !looksSame || s.entry.IsDamaged() || s.draft.HasOneArchive(s.blank) {
-		return false, nil
-	}
-	if err := s.write(ctx, s.draft.Counted(io.Discard)); err != nil {
-		return false, err
-	}
-	if s.item.Fingerprint != s.base.Fingerprint {
-		return false, nil
-	}
-
-	item := &s.item
-	item.StoredIn = s.base.StoredIn
-	item.Files = s.base.Files
-	item.Upkeep = s.base.Upkeep
-	item.Unchecked = s.base.Unchecked && !s.entry.IsVerified()
-	return s.draft.Extend(ctx, &item.Upkeep,
-		item.Path(item.StoredIn, jsm.SnapshotMetaFile), item.Path(item.StoredIn, jsm.SnapshotDataFile))
-}
-
 // storeDirectly writes a snapshot to the run without a local copy.
 func (s *capture) storeDirectly(ctx context.Context) error {
 	size := int64(s.before.State.Bytes)
 	maxSize := size + size/4 // for the consumers and the appended messages
 	write := func(to io.Writer) error { return s.write(ctx, to) }
 	digest, err := s.draft.Write(ctx, s.path(jsm.SnapshotDataFile), maxSize, write)
-	s.setStored(digest)
+	s.setStored(jsm.SnapshotDataFile, digest)
 	return err
 }
 
@@ -210,13 +201,15 @@ func (s *capture) storeSpooled(ctx context.Context, size int64) error {
 		return err
 	}
 	digest, err := s.draft.PutFile(ctx, s.path(s.archive.fileName()), s.archive.file)
-	s.setStored(digest)
+	s.setStored(s.archive.fileName(), digest)
 	return err
 }
 
 // assess describes the archive in a new item.
 func (s *capture) assess(ctx context.Context) error {
 	s.item = s.blank
+	s.item.Fingerprint = s.fingerprint
+	s.item.Created = s.before.Created
 	s.archive.summarize(&s.item)
 	err := s.client.checkLoss(ctx, s.archive, s.before, &s.item, s.base)
 	for _, key := range []string{restoringKey, metadataIncomplete} {
@@ -227,24 +220,28 @@ func (s *capture) assess(ctx context.Context) error {
 	return err
 }
 
-func (s *capture) setStored(digest task.Digest) {
+func (s *capture) setStored(file string, digest task.Digest) {
 	s.item.StoredIn = s.draft.Run
-	s.item.Files = map[string]task.Digest{s.archive.fileName(): digest}
+	s.item.Files = map[string]task.Digest{file: digest}
 	s.item.Upkeep = s.draft.Fresh()
 }
 
-// summarize sets the item's totals and fingerprint, and what retention needs to notice a loss.
+// summarize sets the item's totals, what the next increment continues, and what retention needs to notice a loss.
 func (a *archive) summarize(item *repository.Item) {
 	state := a.State
 	item.Entries = int64(state.Msgs)
 	item.Bytes = int64(state.Bytes)
 	item.LastSequence = state.LastSeq
+	item.Through = a.end
+	item.Archived = a.messages - a.inherited + a.appended
+	item.Newest = a.newest
 	item.Weight = item.Entries - int64(a.tombstones)
 	if drains(a.Config) {
 		item.Weight = int64(state.LastSeq) // which falls only if the stream is created again
 	}
 	if !drains(a.Config) && !replacesMessages(a.Config) && a.Config["allow_msg_ttl"] != true {
 		item.Gaps = state.NumDeleted
+		item.DeniesGaps = a.Config["deny_delete"] == true && a.Config["deny_purge"] == true
 	}
 
 	for _, link := range linksOf(a.Config) {
@@ -252,163 +249,10 @@ func (a *archive) summarize(item *repository.Item) {
 			item.Follows = append(item.Follows, link.text("name"))
 		}
 	}
-
-	// Messages never change, so any difference shows in the state.
-	slices.Sort(a.consumers)
-	identity, _ := json.Marshal([]any{a.Config, state, a.consumers, a.legacy}) // they were JSON
-	item.Fingerprint = fmt.Sprintf("%x", sha256.Sum256(identity))
 }
 
 // drains reports whether acknowledgements remove messages.
 func drains(config object) bool { return config.text("retention") != "limits" }
-
-// A server reports lost messages only together with a list of all deleted sequences, of about ten bytes each.
-const (
-	// maxDetails is the longest list that is requested. It takes a third of the server's default max_pending.
-	maxDetails = 2_000_000
-	// requiredDetails is the longest list whose request must succeed. A longer one may exceed a lowered max_pending.
-	requiredDetails = 500_000
-	// fewDetails is the longest list that several workers request at a time.
-	fewDetails = 50_000
-)
-
-var manyDetails sync.Mutex
-
-// describeLoss describes a stream with its lost messages, unless it now has too many gaps for that.
-func (c *Client) describeLoss(ctx context.Context, stream string) (*description, error) {
-	var plain, detailed description
-	if err := c.call(ctx, "STREAM.INFO."+stream, nil, &plain); err != nil {
-		return nil, err
-	}
-
-	gaps := plain.State.NumDeleted
-	if gaps > fewDetails {
-		manyDetails.Lock()
-		defer manyDetails.Unlock()
-	}
-	if gaps <= maxDetails {
-		err := c.call(ctx, "STREAM.INFO."+stream, object{"deleted_details": true}, &detailed)
-		if err == nil || gaps <= requiredDetails {
-			return &detailed, err
-		}
-	}
-	slog.Warn("The stream has too many gaps to ask its leader for lost messages", "stream", stream, "gaps", gaps)
-	return &plain, nil
-}
-
-// maxLost is the number of lost sequences that a copy's record keeps.
-const maxLost = 100
-
-// checkLoss records in the item what the server could not read from its disk. A snapshot skips that silently.
-func (c *Client) checkLoss(
-	ctx context.Context, a *archive, before *description, item *repository.Item, base repository.Item,
-) error {
-	after, err := c.describeLoss(ctx, item.Name)
-	if err != nil {
-		return err
-	}
-	if after.Cluster.text("leader") != before.Cluster.text("leader") {
-		return failure.New(task.SourceFailed, "the stream's leader changed during the snapshot")
-	}
-
-	a.recordLoss(after, item, base)
-	leader := after.Cluster.text("leader")
-	id := task.StreamID(item.Name, after.Created)
-	damaged := slices.Concat(c.damaged[id], c.damaged[task.Any])
-	isReplicated := after.Config.number("num_replicas") > 1
-	hasLostDisk := !isReplicated &&
-		(c.damaged[task.UnreplicatedID(item.Name)] != nil || c.damaged[task.UnreplicatedID(task.Any)] != nil)
-	item.Suspected = isReplicated && (slices.Contains(c.suspected, id) || slices.Contains(c.suspected, task.Any))
-	item.SourceDamaged = hasLostDisk || (!isReplicated && slices.Contains(damaged, task.Any))
-	switch {
-	case item.Lacks > 0:
-	case hasLostDisk:
-		item.Lacks = 1
-		item.Problem = "its only replica may have been on a lost disk. See status.messageLoss of the NatsCluster"
-	case item.SourceDamaged:
-		item.Lacks = 1
-		item.Problem = "its only replica is damaged. See status.damagedStreams of the NatsCluster"
-	case isReplicated && (slices.Contains(damaged, leader) || slices.Contains(damaged, task.Any)):
-		item.Lacks = 1
-		item.LostBy = leader
-		item.Problem = "its leader " + leader + " may lack messages that other replicas have or had. " +
-			"The status of the NatsCluster has the cause and the remedy"
-	}
-	return nil
-}
-
-// recordLoss finds lost messages from three signs: the server's report, the previous copy's record, and a snapshot with
-// fewer messages than the server counts.
-func (a *archive) recordLoss(after *description, item *repository.Item, base repository.Item) {
-	var lost []uint64
-	if after.State.Lost != nil {
-		lost = stillMissing(after.State.Lost.Msgs, after.State)
-	}
-
-	// A restart makes the server forget a loss, so each copy passes it on.
-	leader := after.Cluster.text("leader")
-	known := stillMissing(base.Lost, after.State)
-	item.Lost = base.Lost
-	item.LostBy = base.LostBy
-	item.HasGap = len(known) > 0
-	switch base.LostBy {
-	case "": // no other replica can have the lost messages
-		item.Lost = known
-	case leader:
-		item.Lost = known
-		lost = append(lost, known...)
-		slices.Sort(lost)
-		lost = slices.Compact(lost)
-	}
-
-	// The server may also go on counting a message that it cannot read.
-	item.Lacks = int64(len(lost))
-	if !a.legacy {
-		addedSince := int64(after.State.LastSeq - a.end)
-		expected := int64(after.State.Msgs) - addedSince
-		item.Lacks = max(item.Lacks, expected-int64(a.messages))
-	}
-	if item.Lacks == 0 {
-		return
-	}
-
-	if len(lost) == 0 {
-		lost = slices.DeleteFunc(append(a.gaps, a.next), func(sequence uint64) bool {
-			_, isDeleted := slices.BinarySearch(after.State.Deleted, sequence)
-			return isDeleted || sequence > a.end
-		})
-	}
-
-	item.Lost = lost[max(len(lost)-maxLost, 0):]
-	item.LostBy = ""
-	remedy := "Restore an earlier copy, or this one to accept the loss"
-	if after.Config.number("num_replicas") > 1 {
-		item.LostBy = leader
-		remedy = "Move the leader away from " + leader + ", because other replicas may have them"
-	}
-	item.Problem = fmt.Sprintf("its server has lost at least %d messages on its disk. %s", item.Lacks, remedy)
-}
-
-// SetDamagedReplicas makes the copies of some leaders count as incomplete, and marks those of suspected streams. See
-// task.NATS.
-func (c *Client) SetDamagedReplicas(damaged map[string][]string, suspected []string) {
-	c.damaged = damaged
-	c.suspected = suspected
-}
-
-// stillMissing returns the lost sequences that the server has neither received again nor left behind.
-func stillMissing(lost []uint64, state api.StreamState) []uint64 {
-	isHeadLost := slices.Contains(lost, state.FirstSeq-1)
-	listsAll := uint64(len(state.Deleted))+state.Msgs+state.FirstSeq > state.LastSeq
-	return slices.DeleteFunc(slices.Clone(lost), func(sequence uint64) bool {
-		if sequence < state.FirstSeq {
-			return !isHeadLost
-		}
-		_, isGap := slices.BinarySearch(state.Deleted, sequence)
-		isBack := listsAll && !isGap
-		return isBack || sequence > state.LastSeq
-	})
-}
 
 // checkDeleted fails if the account still has a stream. "Not found" is also the answer of a server that has not loaded
 // it.
@@ -447,7 +291,7 @@ func (c *Client) completeLegacy(ctx context.Context, repo *repository.Repository
 	completed := &archive{description: converted.description, end: converted.end}
 	wasUsed := func() bool { return completed.end > 0 }
 	err = completed.spool(repo, func(to io.Writer) error {
-		return c.complete(ctx, repo, completed, converted.open(), to, wasUsed)
+		return c.complete(ctx, repo, completed, completed.scanner(converted.open()), to, wasUsed)
 	})
 	if err != nil {
 		return nil, err

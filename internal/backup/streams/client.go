@@ -3,6 +3,7 @@
 // jsm.go reads and writes the archives. The transfers are implemented here, because jsm.go's own buffer a snapshot
 // without limit, drop configuration fields that they do not know, and refuse memory streams and new names. The server
 // ends a transfer after five seconds of silence, so both directions keep it alive while the destination is slow.
+// After a full copy, a backup stores increments, and a restore joins them while it sends the messages.
 // A local file is used for servers before 2.15, for the stream that a restore replaces, and after a failed upload.
 package streams
 
@@ -26,6 +27,9 @@ import (
 )
 
 const (
+	// defaultPrefix is that of the JetStream API without a domain.
+	defaultPrefix = "$JS.API."
+
 	requestTimeout = 30 * time.Second
 	dialTimeout    = 10 * time.Second
 
@@ -45,6 +49,8 @@ type Client struct {
 	// found. begun has the streams that this client has deleted or begun to restore, and unloaded has the other such
 	// names that it met.
 	begun, unloaded sync.Map
+	// refusedSpares has the streams whose restore with a spare replica has failed.
+	refusedSpares sync.Map
 	// account caches the result of accountInfo.
 	account     *api.JetStreamAccountStats
 	accountOnce sync.Once
@@ -52,7 +58,7 @@ type Client struct {
 
 // Dial connects to an account.
 func Dial(ctx context.Context, config task.Connection) (*Client, error) {
-	c := &Client{prefix: "$JS.API."}
+	c := &Client{prefix: defaultPrefix}
 	if config.JetStreamDomain != "" {
 		c.prefix = "$JS." + config.JetStreamDomain + ".API."
 	}
@@ -99,9 +105,26 @@ func (c *Client) call(ctx context.Context, operation string, request, response a
 
 // request ignores the memory budget, because a backup must read a message of any size.
 func (c *Client) request(ctx context.Context, subject string, request, response any, timeout time.Duration) error {
+	return c.requestWith(ctx, subject, nil, request, response, timeout)
+}
+
+// publish stores a message in a key-value bucket, and waits for the server's confirmation.
+func (c *Client) publish(ctx context.Context, subject string, header nats.Header, data []byte) error {
+	if c.prefix != defaultPrefix {
+		subject = c.prefix + subject
+	}
+	return c.requestWith(ctx, subject, header, data, &object{}, requestTimeout)
+}
+
+func (c *Client) requestWith(
+	ctx context.Context, subject string, header nats.Header, request, response any, timeout time.Duration,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := jswire.Transport(c.exchange).RequestWith(ctx, subject, request, response, json.Unmarshal)
+	transport := jswire.Transport(func(ctx context.Context, subject string, body []byte) ([]byte, error) {
+		return c.exchange(ctx, &nats.Msg{Subject: subject, Header: header, Data: body})
+	})
+	err := transport.RequestWith(ctx, subject, request, response, json.Unmarshal)
 	if reply, isRefused := errors.AsType[*jswire.Error](err); isRefused {
 		err = refusalError{reply}
 	}
@@ -111,9 +134,9 @@ func (c *Client) request(ctx context.Context, subject string, request, response 
 	return failure.Wrap(task.SourceFailed, err)
 }
 
-// exchange is a jswire.Transport that marks the errors that a restarting server can cause.
-func (c *Client) exchange(ctx context.Context, subject string, body []byte) ([]byte, error) {
-	reply, err := c.conn.RequestWithContext(ctx, subject, body)
+// exchange returns the reply to a request. It marks the errors that a restarting server can cause.
+func (c *Client) exchange(ctx context.Context, request *nats.Msg) ([]byte, error) {
+	reply, err := c.conn.RequestMsgWithContext(ctx, request)
 	if err == nil {
 		return reply.Data, nil
 	}
@@ -123,7 +146,7 @@ func (c *Client) exchange(ctx context.Context, subject string, body []byte) ([]b
 	if !errors.Is(cause, nats.ErrPermissionViolation) && !c.conn.IsClosed() {
 		cause = unansweredError{cause}
 	}
-	return nil, failure.New(task.SourceFailed, "request to %s: %w", subject, cause)
+	return nil, failure.New(task.SourceFailed, "request to %s: %w", request.Subject, cause)
 }
 
 // A description is a stream's configuration and state. It is also the content of backup.json.
@@ -168,6 +191,18 @@ func (c *Client) describeOnce(ctx context.Context, stream string) (*description,
 		return nil, err
 	}
 	return &found, nil
+}
+
+// getMessage asks a stream's leader for a message. It returns nil if there is none.
+func (c *Client) getMessage(ctx context.Context, stream string, request object) (*api.StoredMsg, error) {
+	var response struct {
+		Message *api.StoredMsg `json:"message"`
+	}
+	err := failure.Retry(ctx, func() error { return c.call(ctx, "STREAM.MSG.GET."+stream, request, &response) })
+	if jswire.HasCode(err, jswire.CodeMessageNotFound) {
+		return nil, nil
+	}
+	return response.Message, err
 }
 
 // Names returns the names of the account's streams, including those that are offline.

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -66,42 +65,53 @@ func (a *archive) readConsumers(ctx context.Context, scratch string) (consumers 
 		return consumers, err
 	}
 
+	entries, err := a.consumerEntries(ctx)
+	for _, entry := range entries {
+		consumer := savedConsumer{Name: entry.Name}
+		if err := json.Unmarshal(entry.Data, &consumer); err != nil {
+			return nil, err
+		}
+		consumers = append(consumers, consumer)
+	}
+	return consumers, err
+}
+
+// consumerEntries downloads only the beginning of an archive in the current format.
+func (a *archive) consumerEntries(ctx context.Context) ([]*backup.Consumer, error) {
 	ctx, stopDownload := context.WithCancel(ctx)
 	defer stopDownload()
-	isComplete := false
-	err = a.read(ctx, func(from io.Reader) (err error) {
-		consumers, err = decodeConsumers(from)
-		if err == nil {
-			isComplete = true
-			stopDownload()
-		}
-		return err
+	return consumersOf(func(visit visitor) error {
+		return a.each(ctx, func(entry backup.Item) error {
+			err := visit(entry)
+			if err != nil {
+				stopDownload()
+			}
+			return err
+		})
 	})
-	if isComplete {
+}
+
+var errEnough = errors.New("the rest of the archive is not needed")
+
+// consumersOf returns the consumers among the entries of an archive, and stops after the last.
+func consumersOf(entries func(visitor) error) (consumers []*backup.Consumer, err error) {
+	expected := -1
+	err = entries(func(entry backup.Item) error {
+		switch entry := entry.(type) {
+		case *backup.State:
+			expected = entry.State.Consumers
+		case *backup.Consumer:
+			consumers = append(consumers, entry)
+		}
+		if len(consumers) == expected {
+			return errEnough
+		}
+		return nil
+	})
+	if len(consumers) == expected {
 		return consumers, nil
 	}
 	return nil, err
-}
-
-func decodeConsumers(archive io.Reader) (consumers []savedConsumer, err error) {
-	decoder := backup.NewDecoder(archive)
-	for {
-		entry, err := decoder.Next()
-		if err != nil {
-			return nil, err
-		}
-		switch entry := entry.(type) {
-		case *backup.State:
-		case *backup.Consumer:
-			consumer := savedConsumer{Name: entry.Name}
-			if err := json.Unmarshal(entry.Data, &consumer); err != nil {
-				return nil, err
-			}
-			consumers = append(consumers, consumer)
-		default:
-			return consumers, nil
-		}
-	}
 }
 
 // saveConsumers returns the consumers of a stream as an archive would have them.

@@ -26,6 +26,7 @@ func (r *Restore) config(archived object, current *description) object {
 	metadata := r.removeOwner(config)
 	delete(metadata, restoredKey)
 	delete(metadata, metadataIncomplete)
+	delete(metadata, spareKey)
 	metadata[restoringKey] = r.ID
 	metadata[metadataCopy] = r.copyID()
 	if r.isRenamed() {
@@ -36,8 +37,8 @@ func (r *Restore) config(archived object, current *description) object {
 		return config
 	}
 	// The existing stream shows what suits this cluster, and which resource manages the name.
-	if !r.hasOnlyDefaultReplicas(current) || current.Config.number("num_replicas") < archived.number("num_replicas") {
-		config["num_replicas"] = current.Config["num_replicas"]
+	if !r.hasOnlyDefaultReplicas(current) || replicasOf(current.Config) < archived.number("num_replicas") {
+		config["num_replicas"] = json.Number(strconv.FormatInt(replicasOf(current.Config), 10))
 	}
 	config["placement"] = current.Config["placement"]
 	if marked := current.Config.child("metadata"); marked.text(identityKey) != "" {

@@ -45,6 +45,7 @@ type consumerInfo struct {
 	Delivered      position `json:"delivered"`
 	AckFloor       position `json:"ack_floor"`
 	Unacknowledged int      `json:"num_ack_pending"`
+	Redelivered    int      `json:"num_redelivered"`
 }
 
 type position struct {

@@ -78,7 +78,7 @@ type survey struct {
 	last   uint64
 	maxAge time.Duration
 	now    time.Time
-	// done has the messages that read does not count as alive.
+	// done has the messages that add does not count as alive.
 	done acknowledged
 
 	alive, expired, largest int64
@@ -95,28 +95,26 @@ func (r *Restore) newSurvey(config object) *survey {
 	}
 }
 
-func (s *survey) read(from io.Reader) error {
-	return walk(from, func(entry backup.Item) error {
-		m, ok := entry.(*backup.Message)
-		if !ok {
-			return nil
-		}
-		s.largest = max(s.largest, m.HdrSize+m.PayloadSize)
-		header := make([]byte, m.HdrSize)
-		_, err := io.ReadFull(m.Body, header)
+func (s *survey) add(entry backup.Item) error {
+	m, ok := entry.(*backup.Message)
+	if !ok {
+		return nil
+	}
+	s.largest = max(s.largest, m.HdrSize+m.PayloadSize)
+	header := make([]byte, m.HdrSize)
+	_, err := io.ReadFull(m.Body, header)
 
-		isFromCopy := m.Seq <= s.last
-		age := s.now.Sub(time.Unix(0, m.Ts))
-		if isFromCopy && s.isExpired(age, headerValue(header, ttlHeader)) {
-			s.expired++
-			return err
-		}
-		s.follow(m.Seq, strings.Split(headerValue(header, sourceHeader), " "))
-		if isFromCopy && !s.done.includes(m) {
-			s.alive++
-		}
+	isFromCopy := m.Seq <= s.last
+	age := s.now.Sub(time.Unix(0, m.Ts))
+	if isFromCopy && s.isExpired(age, headerValue(header, ttlHeader)) {
+		s.expired++
 		return err
-	})
+	}
+	s.follow(m.Seq, strings.Split(headerValue(header, sourceHeader), " "))
+	if isFromCopy && !s.done.includes(m) {
+		s.alive++
+	}
+	return err
 }
 
 func (s *survey) isExpired(age time.Duration, ttl string) bool {
@@ -159,7 +157,7 @@ func (r *Restore) examine(ctx context.Context, a *archive) (*survey, error) {
 		return s, nil
 	}
 
-	err := a.read(ctx, s.read)
+	err := a.each(ctx, s.add)
 	if limit := r.Client.conn.MaxPayload(); err == nil && s.largest > limit {
 		err = failure.New(task.SourceFailed, "a message has %d bytes. Raise max_payload, which is %d", s.largest, limit)
 	}
@@ -408,7 +406,8 @@ func (r *Restore) surveyTarget(ctx context.Context, config object, done acknowle
 		found = r.newSurvey(config)
 		found.done = done
 		found.alive = done.count
-		err := r.Client.receive(ctx, scope{stream: r.Target.As}, &description{}, found.read)
+		read := func(from io.Reader) error { return walk(from, found.add) }
+		err := r.Client.receive(ctx, scope{stream: r.Target.As}, &description{}, read)
 		return failure.Wrap(task.SourceFailed, err)
 	})
 	return found, err

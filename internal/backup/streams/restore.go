@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"strings"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/overwrite"
@@ -62,6 +63,8 @@ type Restore struct {
 	// Peers has the restores into the same account, by Target.As.
 	Peers map[string]*Restore
 
+	// rewound is the stream as of Target.Until, if that is set.
+	rewound  *archive
 	archived description
 	// consumers are those of the archive, and expected is what the target must have in the end.
 	consumers []savedConsumer
@@ -76,7 +79,12 @@ type Restore struct {
 
 func (r *Restore) isRenamed() bool { return r.Target.As != r.Item.Name }
 
-func (r *Restore) copyID() string { return digest.Of(r.Item.Files) }
+func (r *Restore) copyID() string {
+	if r.rewound != nil {
+		return digest.Of([]any{r.Item.Files, r.Target.Later, r.Target.Until})
+	}
+	return digest.Of(r.Item.Files)
+}
 
 // isFromCopy reports whether a stream, which may be nil, was written by any restore of the same copy.
 func (r *Restore) isFromCopy(d *description) bool {
@@ -130,7 +138,7 @@ func (r *Restore) mayReplace(ctx context.Context, current *description) (bool, e
 }
 
 // Conflicts returns the effects of the restore on this stream, and the target with its current size if that has data
-// and no acknowledgement. Call it before any other method.
+// and no acknowledgement. Call it after Load, and before any other method.
 func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 	if !r.Client.readsArchives() && (!isLegacy(r.Item) || r.isRenamed()) {
 		return nil, failure.New(task.SourceFailed, "nats-server %s can neither read the archives of 2.15 nor restore "+
@@ -169,13 +177,7 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 	}
 
 	conflicts, err := r.predict(ctx)
-	target := task.Item{Kind: task.Stream, Source: r.Item.Source, Name: r.Target.As}
-	if r.Item.Lacks > 0 {
-		target = target.Failed("its copy lacks at least %d messages, which the stream may still have", r.Item.Lacks)
-	} else if r.Item.LacksConsumers {
-		target = target.Failed("its copy lacks consumers, which the stream may still have")
-	}
-
+	target := r.describeOverwrite()
 	_, isUnloaded := r.Client.unloaded.Load(r.Target.As)
 	if current != nil {
 		isUnloaded = false
@@ -188,6 +190,21 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 	return conflicts, err
 }
 
+// describeOverwrite returns the target, with what it may have and its copy lacks.
+func (r *Restore) describeOverwrite() task.Item {
+	target := task.Item{Kind: task.Stream, Source: r.Item.Source, Name: r.Target.As}
+	switch {
+	case r.Item.Lacks > 0:
+		return target.Failed("its copy lacks at least %d messages, which the stream may still have", r.Item.Lacks)
+	case r.Item.LacksConsumers:
+		return target.Failed("its copy lacks consumers, which the stream may still have")
+	case len(r.Target.Later) == 0 && r.Target.Until.After(r.Item.Finished):
+		return target.Failed("its last copy is from %s, before the requested time. To keep the messages in between, "+
+			"cancel this restore and run a backup first", r.Item.Finished.Format(time.RFC3339))
+	}
+	return target
+}
+
 // readCopy reads the description and the consumers of the copy.
 func (r *Restore) readCopy(ctx context.Context, current *description) error {
 	space, err := r.Repository.Reserve(ctx, legacyScratch(r.Item))
@@ -196,7 +213,7 @@ func (r *Restore) readCopy(ctx context.Context, current *description) error {
 	}
 	defer space.Release()
 
-	a, err := fetch(ctx, r.Repository, r.Item)
+	a, err := r.fetch(ctx)
 	if err != nil {
 		return err
 	}
@@ -251,9 +268,17 @@ func (r *Restore) Apply(ctx context.Context) error {
 	}
 	finishErr := r.finish(ctx, a.Config, err == nil)
 	if failure.Reason(err) == task.Differs {
-		return fmt.Errorf("%w. Repeat the restore with --run %s", err, r.Item.Run)
+		return fmt.Errorf("%w. Repeat the restore with %s", err, r.selector())
 	}
 	return cmp.Or(err, finishErr)
+}
+
+// selector returns the plugin's flag that selects the same copy again.
+func (r *Restore) selector() string {
+	if r.rewound != nil {
+		return "--until " + r.Target.Until.UTC().Format(time.RFC3339)
+	}
+	return "--run " + r.Item.Run
 }
 
 // isAlreadyComplete reports whether another restore of the copy has left nothing to do. That is never assumed of a
@@ -401,7 +426,7 @@ func (r *Restore) putBack(ctx context.Context, previous *archive, cause error) e
 
 // open returns the archive, in the format of the target's server.
 func (r *Restore) open(ctx context.Context) (*archive, error) {
-	a, err := fetch(ctx, r.Repository, r.Item)
+	a, err := r.fetch(ctx)
 	if err != nil {
 		return a, err
 	}
@@ -424,7 +449,10 @@ func (r *Restore) replace(ctx context.Context, a *archive, config object) (err e
 		}
 		changes := r.edits(a, config)
 		var restored target
-		restored, err = r.Client.send(ctx, a, config, changes, &r.expected)
+		restored, err = r.Client.sendQuickly(ctx, a, config, changes, &r.expected)
+		if errors.Is(err, errSpareRefused) {
+			continue
+		}
 		if jswire.HasCode(err, jswire.CodeRestoreNameInUse) {
 			return errNameInUse
 		}

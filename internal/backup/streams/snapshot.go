@@ -43,6 +43,8 @@ type scope struct {
 	refusesLegacy bool
 	// addsReplaced completes a snapshot in the current format. See tail.
 	addsReplaced bool
+	// endsEarly keeps the server from sending much more than the reader takes.
+	endsEarly bool
 }
 
 var errLegacy = errors.New("the stream's leader is a server before 2.15")
@@ -86,13 +88,13 @@ func (c *Client) record(ctx context.Context, repo *repository.Repository, of sco
 			_, err = io.Copy(to, chunks)
 			return err
 		case of.addsReplaced && replacesMessages(a.Config):
-			return c.complete(ctx, repo, a, chunks, to, func() bool { return a.messages < a.State.Msgs })
+			return c.complete(ctx, repo, a, a.scanner(chunks), to, a.lacksMessages)
 		}
-		return a.scan(io.TeeReader(chunks, to), func(backup.Item) error { return nil })
+		return a.scanner(io.TeeReader(chunks, to))(func(backup.Item) error { return nil })
 	})
 	if !a.legacy { // the entries of a legacy archive are not counted
 		a.State.Msgs = a.messages + a.appended
-		a.State.Consumers = len(a.consumers)
+		a.State.Consumers = a.consumers
 	}
 	return failure.Wrap(task.SourceFailed, err)
 }
@@ -105,18 +107,15 @@ func detectFormat(snapshot io.Reader) (whole io.Reader, legacy bool, err error) 
 	return io.MultiReader(&head, snapshot), string(magic) != natsarchive.MagicBytes, err
 }
 
-// scan counts and visits the entries of a snapshot.
-func (a *archive) scan(snapshot io.Reader, visit func(backup.Item) error) error {
-	err := walk(snapshot, func(entry backup.Item) error {
-		if err := a.count(entry); err != nil {
-			return err
+// scanner returns a function that counts and visits the entries of a snapshot.
+func (a *archive) scanner(snapshot io.Reader) func(visitor) error {
+	return func(visit visitor) error {
+		err := walk(snapshot, a.counting(visit))
+		if err == nil {
+			_, err = io.Copy(io.Discard, snapshot) // the server's verdict follows the data
 		}
-		return visit(entry)
-	})
-	if err == nil {
-		_, err = io.Copy(io.Discard, snapshot) // the server's verdict follows the data
+		return err
 	}
-	return err
 }
 
 // receive requests a snapshot, describes it in d, and then passes its data to read.
@@ -128,6 +127,9 @@ func (c *Client) receive(ctx context.Context, of scope, d *description, read fun
 	defer func() { _ = subscription.Unsubscribe() }() // fails only on a closed connection
 
 	request := object{"deliver_subject": subscription.Subject, "no_consumers": of.omitsConsumers}
+	if of.endsEarly {
+		request["window_size"] = 1 // which the server raises to one chunk
+	}
 	if err := c.call(ctx, "STREAM.SNAPSHOT."+of.stream, request, d); err != nil {
 		return err
 	}

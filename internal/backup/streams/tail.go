@@ -24,7 +24,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
-	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 )
 
 const (
@@ -35,10 +34,11 @@ const (
 	hashBytes = 8
 )
 
-// complete copies a snapshot and counts it in a. If mayLack then returns true, it appends the tail. The state at the
-// start of the archive remains that of the snapshot: a server reads messages up to the end marker.
+// complete copies a snapshot or an increment, which from counts in a. If mayLack then returns true, it appends the
+// tail. The state at the start of the archive remains as it is: a server reads messages up to the end marker.
 func (c *Client) complete(
-	ctx context.Context, repo *repository.Repository, a *archive, from io.Reader, to io.Writer, mayLack func() bool,
+	ctx context.Context, repo *repository.Repository, a *archive, from func(visitor) error, to io.Writer,
+	mayLack func() bool,
 ) error {
 	t := &tail{
 		client: c, stream: a.Config.text("name"), after: a.State.LastSeq, limit: a.Config.number("max_msgs_per_subject"),
@@ -103,11 +103,11 @@ type spooled struct {
 
 func (t *tail) hash(subject string) uint64 { return maphash.String(t.seed, subject) }
 
-func (t *tail) copySnapshot(a *archive, from io.Reader, to *backup.Encoder) error {
+func (t *tail) copySnapshot(a *archive, from func(visitor) error, to *backup.Encoder) error {
 	hashes := bufio.NewWriterSize(t.spool, spoolBufferBytes)
 	var changes edits
 	if t.limit > 0 {
-		if err := t.space.Grow(hashBytes * int64(a.State.Msgs)); err != nil {
+		if err := t.space.Grow(hashBytes * int64(a.State.Msgs-a.inherited)); err != nil {
 			return err
 		}
 		changes.message = func(m *backup.Message) error {
@@ -117,7 +117,7 @@ func (t *tail) copySnapshot(a *archive, from io.Reader, to *backup.Encoder) erro
 		}
 	}
 
-	if err := a.scan(from, func(entry backup.Item) error { return changes.write(to, entry) }); err != nil {
+	if err := from(func(entry backup.Item) error { return changes.write(to, entry) }); err != nil {
 		return err
 	}
 	t.hashesEnd = t.size
@@ -254,15 +254,11 @@ func (t *tail) countInSnapshot(subjects []string) (map[uint64]int64, error) {
 
 // get returns nil if there is no such message, or if it is within the snapshot's range.
 func (t *tail) get(ctx context.Context, request object) (*api.StoredMsg, error) {
-	var response struct {
-		Message *api.StoredMsg `json:"message"`
-	}
-	err := failure.Retry(ctx, func() error { return t.client.call(ctx, "STREAM.MSG.GET."+t.stream, request, &response) })
-	isInSnapshot := response.Message != nil && response.Message.Sequence <= t.after
-	if isInSnapshot || jswire.HasCode(err, jswire.CodeMessageNotFound) {
+	message, err := t.client.getMessage(ctx, t.stream, request)
+	if message != nil && message.Sequence <= t.after {
 		return nil, nil
 	}
-	return response.Message, err
+	return message, err
 }
 
 func (t *tail) addLast(ctx context.Context, subject string) error {

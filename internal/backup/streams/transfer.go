@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"io"
 	"slices"
 	"time"
 
@@ -36,6 +35,14 @@ const (
 // send restores a stream from an archive, with the given configuration, and returns it once it meets the expectation.
 // A legacy archive cannot be changed.
 func (c *Client) send(ctx context.Context, a *archive, config object, changes edits, e *expectation) (target, error) {
+	if err := c.upload(ctx, a, config, changes, e); err != nil {
+		return target{}, err
+	}
+	return c.awaitComplete(ctx, *e)
+}
+
+// upload is send without the comparison.
+func (c *Client) upload(ctx context.Context, a *archive, config object, changes edits, e *expectation) error {
 	request := description{Config: config, State: a.State}
 	changes.done = a.done
 	produce := func(ctx context.Context, to entryWriter) error {
@@ -43,9 +50,7 @@ func (c *Client) send(ctx context.Context, a *archive, config object, changes ed
 		defer cancel(nil)
 		go c.watchConsumers(ctx, *e, a.State.FirstSeq, cancel)
 
-		err := a.read(ctx, func(from io.Reader) error {
-			return walk(from, func(entry backup.Item) error { return changes.write(to, entry) })
-		})
+		err := a.each(ctx, func(entry backup.Item) error { return changes.write(to, entry) })
 		return cmp.Or(context.Cause(ctx), err)
 	}
 
@@ -55,12 +60,10 @@ func (c *Client) send(ctx context.Context, a *archive, config object, changes ed
 	} else {
 		err = c.transfer(ctx, request, produce)
 	}
-	if err != nil {
-		return target{}, err
+	if err == nil {
+		e.activated = time.Now()
 	}
-
-	e.activated = time.Now()
-	return c.awaitComplete(ctx, *e)
+	return err
 }
 
 // A producer writes the entries of an archive, without its end marker.

@@ -38,7 +38,7 @@ const (
 	partScratch = 64 << 20
 )
 
-// Verify restores a stream into a throwaway server, reads it back, and compares it with the archive.
+// Verify restores a copy's own archive into a throwaway server, reads it back, and compares the two.
 func Verify(ctx context.Context, repo *repository.Repository, item repository.Item) error {
 	space, err := repo.Reserve(ctx, max(legacyScratch(item), min(item.Bytes, partScratch)))
 	if err != nil {
@@ -51,10 +51,35 @@ func Verify(ctx context.Context, repo *repository.Repository, item repository.It
 		return err
 	}
 	defer a.close()
+	if hasInventory(item) {
+		if _, err := fetchInventory(ctx, repo, item); err != nil {
+			return err
+		}
+	}
 	if a.legacy { // only a server can read it, and it checks each message's checksum
 		return withLegacy(ctx, repo.ScratchDir(), a, func(c *Client) error {
 			return c.receive(ctx, scope{stream: item.Name}, &description{}, newContents().add)
 		})
+	}
+	return a.verify(ctx, repo.ScratchDir(), partCost)
+}
+
+// VerifyPiece is like Verify, for an earlier piece. It only compares the hash of one that has passed before.
+func VerifyPiece(ctx context.Context, repo *repository.Repository, item repository.Item, piece repository.Piece) error {
+	download := downloader(repo, item, piece)
+	if !piece.Unchecked {
+		return download(ctx, func(io.Reader) error { return nil })
+	}
+
+	space, err := repo.Reserve(ctx, min(item.Bytes, partScratch))
+	if err != nil {
+		return err
+	}
+	defer space.Release()
+	a := &archive{download: download}
+	a.description, err = fetchDescription(ctx, repo, item)
+	if err != nil {
+		return err
 	}
 	return a.verify(ctx, repo.ScratchDir(), partCost)
 }
@@ -304,7 +329,7 @@ func startThrowaway(scratch string) (c *Client, stop func(), err error) {
 	}
 
 	throwaway.Start()
-	c = &Client{prefix: "$JS.API."}
+	c = &Client{prefix: defaultPrefix}
 	stop = func() {
 		c.Close()
 		throwaway.Shutdown()

@@ -195,6 +195,8 @@ type Item struct {
 	// Run has the copy. Lacks counts the messages or objects that its backup could not read.
 	Run   string `json:"run,omitempty"`
 	Lacks int64  `json:"lacks,omitempty"`
+	// Later is Target.Later. Inspect returns it for Task.Moment.
+	Later []string `json:"later,omitempty"`
 	// LacksConsumers is true if a stream was copied without some of its consumers.
 	LacksConsumers bool `json:"lacksConsumers,omitempty"`
 	// Checked is a time since which every file of a verified copy has been read back.

@@ -60,6 +60,20 @@ type Wanted struct {
 	Source  string          `json:"source"`
 	Buckets Selection       `json:"buckets,omitzero"`
 	Objects ObjectSelection `json:"objects"`
+	// IsStream is true if the buckets are key-value buckets, by the names of their streams.
+	IsStream bool `json:"isStream,omitempty"`
+}
+
+// Matches reports whether the selection is about the item.
+func (w Wanted) Matches(item Item) bool {
+	return item.Kind == bucketKind(w.IsStream) && item.Source == w.Source && w.Buckets.Matches(item.Name)
+}
+
+func bucketKind(isStream bool) Kind {
+	if isStream {
+		return Stream
+	}
+	return Bucket
 }
 
 // A Search asks for the objects of one bucket in every run, or in Task.Run if that is set.
@@ -70,6 +84,13 @@ type Search struct {
 	// After, if set, is the last key of the previous page. Limit is the number of versions on a page.
 	After string `json:"after,omitempty"`
 	Limit int    `json:"limit"`
+	// IsStream is true if Bucket names the stream of a key-value bucket.
+	IsStream bool `json:"isStream,omitempty"`
+}
+
+// Item returns the name of the bucket.
+func (s Search) Item() Item {
+	return Item{Kind: bucketKind(s.IsStream), Source: s.Source, Name: s.Bucket}
 }
 
 // A Listing is one page of a Search.

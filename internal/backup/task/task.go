@@ -90,6 +90,8 @@ type Task struct {
 	// Choice tells Inspect what to do about lost items, and Until, if set, makes it ignore later runs.
 	Choice Choice `json:"choice,omitempty"`
 	Until  string `json:"until,omitempty"`
+	// Moment, if set, makes Inspect choose the copies for a restore as of that time.
+	Moment time.Time `json:"moment,omitzero"`
 	// Search, if set, makes Inspect list the objects of one bucket instead of choosing copies.
 	Search *Search `json:"search,omitempty"`
 	// Wanted has the object selections of a restore. Inspect fails unless they match the chosen copies.
@@ -221,18 +223,24 @@ type Target struct {
 	Unfinished string `json:"unfinished,omitempty"`
 	// Run has the copy for a Restore.
 	Run string `json:"run,omitempty"`
+	// Until, if set, makes a Restore leave out a stream's later messages, and add the earlier ones from the runs in Later.
+	Until time.Time `json:"until,omitzero"`
+	Later []string  `json:"later,omitempty"`
 	// As is the name on the server in a Restore, where it is always set. The controller has created a bucket already.
 	As string `json:"as,omitempty"`
 	// Overwrite allows a Restore to replace a stream that was used, or to write into a bucket that has other objects than
 	// those of the copy.
 	Overwrite bool `json:"overwrite,omitempty"`
-	// Objects limits the Restore of a bucket to some of its objects.
+	// Objects limits the Restore of a bucket to some of its objects, and that of a key-value bucket to some entries.
 	Objects ObjectSelection `json:"objects,omitzero"`
 	// OnlyMissing limits it to the keys that the bucket does not have.
 	OnlyMissing bool `json:"onlyMissing,omitempty"`
 	// Uploads is set with OnlyMissing while clients upload to the bucket in a way that the Job cannot see.
 	Uploads *Uploads `json:"uploads,omitempty"`
 }
+
+// IsNarrowed reports whether a Restore writes single objects or entries, and leaves the rest of the target as it is.
+func (t Target) IsNarrowed() bool { return t.OnlyMissing || !t.Objects.IsAll() }
 
 // A Selection chooses names by the patterns of path.Match. The zero value chooses all.
 type Selection struct {
@@ -255,11 +263,20 @@ var runName = regexp.MustCompile(`^\d{8}T\d{6}Z-`)
 // IsRunName reports whether the name starts with a time, by which runs are ordered.
 func IsRunName(name string) bool { return runName.MatchString(name) }
 
-// Retention keeps a copy if either rule that is set keeps it. Without a rule, nothing is ever deleted.
+// RunDay returns the start of the day in a run's name, or the zero time if it has none.
+func RunDay(name string) time.Time {
+	date, _, _ := strings.Cut(name, "T")
+	day, _ := time.Parse("20060102", date)
+	return day
+}
+
+// Retention keeps a copy if any rule that is set keeps it. Without a rule, nothing is ever deleted.
 type Retention struct {
 	// KeepLast is a number of verified copies of each item.
 	KeepLast int           `json:"keepLast,omitempty"`
 	KeepFor  time.Duration `json:"keepFor,omitempty"`
+	// KeepDailyFor keeps the last verified copy of each day, in UTC.
+	KeepDailyFor time.Duration `json:"keepDailyFor,omitempty"`
 	// Writer is the UID of the schedule that has these rules.
 	Writer string `json:"writer,omitempty"`
 	// AdoptUntil is the name of the newest run of another writer that the user has put under these rules.
@@ -269,7 +286,7 @@ type Retention struct {
 }
 
 // KeepsAll reports whether no rule is set.
-func (r Retention) KeepsAll() bool { return r.KeepLast <= 0 && r.KeepFor <= 0 }
+func (r Retention) KeepsAll() bool { return r.KeepLast <= 0 && r.KeepFor <= 0 && r.KeepDailyFor <= 0 }
 
 // Covers reports whether the rules apply to a run. A restored copy of a schedule in another Kubernetes cluster cannot
 // be told from a recreated schedule, so only the user can give one the runs of another.

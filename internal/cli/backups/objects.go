@@ -10,11 +10,12 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// ObjectFlags has the flags that choose objects within buckets.
+// ObjectFlags has the flags that choose objects within buckets, or entries within key-value buckets.
 type ObjectFlags struct {
 	Prefixes, Keys []string
 	// OnlyMissing is for a restore, and After for a listing.
@@ -44,13 +45,14 @@ func (f ObjectFlags) selection() (*v1alpha1.ObjectSelection, error) {
 	return &v1alpha1.ObjectSelection{Prefixes: f.Prefixes, Keys: f.Keys}, nil
 }
 
-// Narrow applies the flags to each bucket of a restore.
+// Narrow applies the flags to each bucket and key-value bucket of a restore.
 func (f ObjectFlags) Narrow(spec *v1alpha1.HoldfastRestoreSpec) error {
 	if !f.IsSet() {
 		return nil
 	}
-	if len(spec.Garage) == 0 || len(spec.NATS) > 0 {
-		return errors.New("--prefix, --key and --only-missing need --bucket CLUSTER/NAME, and cannot restore streams")
+	if len(spec.Garage)+len(spec.NATS) == 0 || !lists.All(spec.NATS, selectsOnlyKeyValueBuckets) {
+		return errors.New("--prefix, --key and --only-missing need --bucket CLUSTER/NAME, or a key-value bucket as " +
+			"--stream CONNECTION/KV_NAME. They cannot restore a part of any other stream")
 	}
 
 	selection, err := f.selection()
@@ -64,14 +66,38 @@ func (f ObjectFlags) Narrow(spec *v1alpha1.HoldfastRestoreSpec) error {
 			target.Objects = selection
 		}
 	}
+	for i := range spec.NATS {
+		target := &spec.NATS[i]
+		target.OnlyMissing = target.OnlyMissing || f.OnlyMissing
+		if selection != nil {
+			target.Entries = selection
+		}
+	}
 	return nil
+}
+
+func selectsOnlyKeyValueBuckets(target v1alpha1.NATSTarget) bool {
+	patterns := target.Streams.Include
+	return len(patterns) > 0 && lists.All(patterns, func(pattern string) bool { return strings.HasPrefix(pattern, "KV_") })
+}
+
+// QueryEntries returns the listing of a key-value bucket, which is given as CONNECTION/KV_NAME.
+func (f ObjectFlags) QueryEntries(stream string) (*v1alpha1.ObjectQuery, error) {
+	source, name, _ := strings.Cut(stream, "/")
+	if source == "" || !strings.HasPrefix(name, "KV_") || strings.ContainsAny(name, "*?=/") {
+		return nil, errors.New("to list entries, name one key-value bucket with --stream CONNECTION/KV_NAME, such as " +
+			"nats/KV_config")
+	}
+	selection, err := f.selection()
+	return &v1alpha1.ObjectQuery{Source: source, Stream: name, Objects: selection, After: f.After}, err
 }
 
 // Query returns the listing of a bucket, which is given as CLUSTER/NAME.
 func (f ObjectFlags) Query(bucket string) (*v1alpha1.ObjectQuery, error) {
 	source, name, _ := strings.Cut(bucket, "/")
 	if source == "" || name == "" || strings.ContainsAny(name, "*?=/") {
-		return nil, errors.New("to list objects, name one bucket with --bucket CLUSTER/NAME, such as garage/data")
+		return nil, errors.New("to list objects, name one bucket with --bucket CLUSTER/NAME, such as garage/data. " +
+			"For the entries of a key-value bucket, use --stream")
 	}
 	selection, err := f.selection()
 	return &v1alpha1.ObjectQuery{Source: source, Bucket: name, Objects: selection, After: f.After}, err
@@ -142,13 +168,22 @@ func PrintSearchHint(p *view.Printer, restore *v1alpha1.HoldfastRestore) {
 		p.Field(view.Yellow, "Note", "No selected object of this run is missing. An object that was deleted before the run "+
 			"is only in earlier runs: find them with the backups command and --bucket, and then add --run.")
 	}
+	onlyMissing = slices.ContainsFunc(restore.Spec.NATS, func(t v1alpha1.NATSTarget) bool { return t.OnlyMissing })
+	if onlyMissing && restore.Status.Objects.Restored == 0 {
+		p.Field(view.Yellow, "Note", "No selected key of this run is missing. A key that was deleted before the run is "+
+			"only in earlier runs: find them with the backups command and --stream, and then add --run.")
+	}
 }
 
 // DescribeOverwrite returns what the confirmation of a restore's conflicts does.
 func DescribeOverwrite(spec v1alpha1.HoldfastRestoreSpec) string {
 	const keep = " To restore only deleted objects, cancel and use --bucket with --only-missing."
 	isWhole := func(t v1alpha1.GarageTarget) bool { return t.Objects == nil }
+	selectsEntries := func(t v1alpha1.NATSTarget) bool { return t.Entries != nil }
 	switch {
+	case len(spec.NATS) > 0 && lists.All(spec.NATS, selectsEntries) && !slices.ContainsFunc(spec.Garage, isWhole):
+		return "The selected keys that differ get their values from the backup, and other keys stay. To restore only " +
+			"deleted keys, cancel and add --only-missing."
 	case len(spec.Garage) == 0 && len(spec.NATS) > 0:
 		return "A stream is replaced, with its consumers."
 	case len(spec.Garage) > 0 && len(spec.NATS) == 0 && !slices.ContainsFunc(spec.Garage, isWhole):

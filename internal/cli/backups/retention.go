@@ -81,7 +81,7 @@ func isTighter(before, after task.Retention) bool {
 	if after.KeepsAll() {
 		return false
 	}
-	keepsShorter := after.KeepFor < before.KeepFor
+	keepsShorter := after.KeepFor < before.KeepFor || after.KeepDailyFor < before.KeepDailyFor
 	adoptsMore := after.AdoptUntil > before.AdoptUntil
 	return before.KeepsAll() || keepsFewer(before, after) || keepsShorter || adoptsMore
 }

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -45,12 +46,12 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
-// taskVariable makes the test binary act as the agent.
+// taskVariable makes the test binary act as the agent. It has the first argument.
 const taskVariable = "HOLDFAST_TEST_BACKUP_TASK"
 
 func TestMain(m *testing.M) {
 	if file := os.Getenv(taskVariable); file != "" {
-		code := agent.Main([]string{file})
+		code := agent.Main(append([]string{file}, os.Args[1:]...))
 		status, _ := os.ReadFile("/proc/self/status") // for the peak of memory
 		os.Stdout.Write(status)
 		os.Exit(code)
@@ -64,7 +65,10 @@ func random(size int) []byte {
 	return data
 }
 
-func runName(i int) string { return fmt.Sprintf("21000101T%06dZ-test", i) }
+// nextMonth, added to the number of a run, moves it to the following month. A stream's periodic full copy is then due.
+const nextMonth = 1_000_000
+
+func runName(i int) string { return fmt.Sprintf("2100%02d01T%06dZ-test", 1+i/nextMonth, i%nextMonth) }
 
 // attempt runs a task in this process, and returns the result that the controller would read.
 func attempt(tb testing.TB, t task.Task) task.Result {
@@ -343,10 +347,19 @@ type account struct {
 // startNATS starts a server or a cluster, and returns three accounts. The program defaults to the newest server.
 func startNATS(tb testing.TB, program string, size int) (accounts []*account) {
 	tb.Helper()
+	return startNATSWith(tb, program, size, nil)
+}
+
+// flushing has the JetStream settings that a NatsCluster has by default.
+var flushing = map[string]any{"sync_interval": "always"}
+
+func startNATSWith(tb testing.TB, program string, size int, jetStream map[string]any) (accounts []*account) {
+	tb.Helper()
 	servers := must.Get(realnats.New(cmp.Or(program, must.Get(realnats.Program())), tb.TempDir(), size, 0))
 	var monitors []string
 	for _, server := range servers {
 		delete(server.Config, "server_metadata") // which older servers refuse
+		maps.Copy(server.Config["jetstream"].(map[string]any), jetStream)
 		must.Do(server.Write(server.Config))
 		must.Do(server.Start())
 		tb.Cleanup(func() { must.Do(server.Kill()) })

@@ -382,7 +382,7 @@ func (s schedule) damageBlock(t *testing.T, leader *realnats.Server) int {
 	block := storeFile(leader, "2.blk")
 	must.Do(os.WriteFile(block, flip(must.Get(os.ReadFile(block))), 0o600))
 	g.Eventually(func() int64 { // once the block has left the server's cache
-		run++
+		run += nextMonth // only a full copy reads the block
 		return attempt(t, s.task(task.Backup, run)).Items[0].Entries
 	}, 2*time.Minute, 15*time.Second).Should(gomega.BeNumerically("<", 1500))
 	return run

@@ -55,3 +55,35 @@ func TestReleasedBackupIsRestoredAndContinued(t *testing.T) {
 	expectSuccess(t, s.restoreBucket(3, third))
 	expectEqual(t, "objects of a new run", third.contents(), runs[1].Objects)
 }
+
+func TestReleasedBackupIsPrunedBesideIncrements(t *testing.T) {
+	t.Parallel()
+	s, runs := releasedBackup(t)
+	accounts := startNATS(t, "", 1)
+	source := accounts[0]
+	expectSuccess(t, s.restoreStreams(2, source, "ORDERS", "KV_config"))
+	s.nats = source.asSource()
+	prune := func(count int) {
+		t.Helper()
+		request := s.keepLast(count)
+		request.Retention.AdoptUntil = runName(2)
+		expectSuccess(t, request)
+	}
+
+	for i, messages := range []int{200, 5} {
+		source.publish(messages, func(int) (string, []byte) { return "orders.new", random(1000) })
+		s.expectVerifiedBackup(t, 3+i)
+	}
+	expectEqual(t, "increments", s.increments(), []string{"ORDERS@4"})
+	prune(3)
+
+	expectSuccess(t, s.task(task.Verify, 2))
+	expectSuccess(t, s.restoreStreams(2, accounts[1], "ORDERS", "KV_config"))
+	expectEqual(t, "messages of the released run", accounts[1].messages("ORDERS"), runs[1].Messages["ORDERS"])
+	expectEqual(t, "keys of the released run", accounts[1].messages("KV_config"), runs[1].Messages["KV_config"])
+	expectFailure(t, s.restoreStreams(1, accounts[2], "KV_config"), task.RunNotFound, "")
+
+	prune(1)
+	expectSuccess(t, s.restoreStreams(4, accounts[2], "ORDERS"))
+	expectEqual(t, "messages of the increment", accounts[2].messages("ORDERS"), source.messages("ORDERS"))
+}

@@ -62,7 +62,8 @@ func TestStockToolsRestore(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 
-	script := ""
+	// The test binary takes the place of the agent.
+	script := fmt.Sprintf("backup-agent() { %s=$1 %q \"${@:2}\"; }\n", taskVariable, must.Get(os.Executable()))
 	page := string(must.Get(os.ReadFile("../../../docs/reference/backup-format.md")))
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(page, -1) {
 		script += block[1]
@@ -75,6 +76,8 @@ func TestStockToolsRestore(t *testing.T) {
 		accounts[0].publish(count, func(i int) (string, []byte) { return fmt.Sprint("$KV.busy.", count-i), random(10_000) })
 	}
 	write(2000)
+	accounts[0].fill(jetstream.StreamConfig{Name: "BIG"}, 0)
+	accounts[0].grow("BIG", 200)
 
 	for i, password := range []string{"", "secret"} {
 		name := cmp.Or(password, "plain")
@@ -90,11 +93,12 @@ func TestStockToolsRestore(t *testing.T) {
 		}
 		s.nats = accounts[0].asSource() // the next run inherits ORDERS
 
-		s.nats[0].Select.Include = []string{"ORDERS"}
+		s.nats[0].Select.Include = []string{"ORDERS", "BIG"}
 		s.expectVerifiedBackup(t, 1)
 
 		source.put("changed", "two")
 		source.remove("deleted")
+		accounts[0].grow("BIG", 3)
 		s.nats = accounts[0].pausing(t, towardsClient, 256<<10, func() { write(10) }).asSource()
 		s.expectVerifiedBackup(t, 2)
 		expectSuccess(t, s.keepLast(1))
@@ -121,6 +125,10 @@ func TestStockToolsRestore(t *testing.T) {
 		hashed := fmt.Sprintf("backup:runs/%s/buckets/$BUCKET/hashed/%x", runName(1), sha256.Sum256([]byte("two//slashes")))
 		shell(t, script+"rclone copyto "+hashed+" target:$TARGET/hashed", append(env, "STREAM=app/KV_busy")...)
 		expectEqual(t, "keys", accounts[1+i].info("KV_busy").State.NumSubjects, 2000)
+
+		shell(t, script, append(env, "STREAM=app/BIG")...)
+		expectEqual(t, "increments", s.increments(), []string{"BIG@2"})
+		expectEqual(t, "the joined stream", accounts[1+i].messages("BIG"), accounts[0].messages("BIG"))
 
 		got := map[string]string{}
 		for _, key := range target.keys() {

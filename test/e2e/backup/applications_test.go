@@ -54,7 +54,7 @@ func (d *drill) fill(users map[string][]byte) {
 		name                string
 		messages, consumers int
 	}{
-		{js: orders, name: largeStream, messages: largeMessages, consumers: 5},
+		{js: orders, name: largeStream, messages: largeMessages - smallMessages, consumers: 5},
 		{js: orders, name: "ORDERS", messages: smallMessages, consumers: 4},
 		{js: orders, name: "JOBS", messages: smallMessages, consumers: 1},
 		{js: billing, name: "PAYMENTS", messages: smallMessages, consumers: 3},
@@ -75,8 +75,6 @@ func (d *drill) fill(users map[string][]byte) {
 			d.consume(consumer, 20*(i+1))
 		}
 	}
-	d.consume(value(orders.Consumer(ctx, largeStream, "declared"))(d), declaredAcks)
-	d.consume(value(billing.Consumer(ctx, "PAYMENTS", "declared"))(d), declaredAcks)
 
 	sessions := value(orders.KeyValue(ctx, "sessions"))(d)
 	for i := range smallMessages {
@@ -95,6 +93,18 @@ func (d *drill) fill(users map[string][]byte) {
 			d.Expect(key.Put(ctx, d.garage, fmt.Sprint(i), random(i))).To(gomega.Succeed())
 		}
 	}
+}
+
+// advance does what the applications did between two backups.
+func (d *drill) advance(users map[string][]byte) {
+	ctx := d.Context()
+	orders := value(d.connect(users["orders"]))(d)
+	billing := value(d.connect(users["billing"]))(d)
+	d.publish(orders, largeStream, smallMessages)
+	d.consume(value(orders.Consumer(ctx, largeStream, "declared"))(d), declaredAcks)
+	d.consume(value(billing.Consumer(ctx, "PAYMENTS", "declared"))(d), declaredAcks)
+	d.consume(value(orders.Consumer(ctx, "JOBS", "worker-0"))(d), declaredAcks)
+	value(value(billing.ObjectStore(ctx, "invoices"))(d).PutBytes(ctx, "0.pdf", random(500_000)))(d)
 }
 
 func (d *drill) publish(js jetstream.JetStream, subject string, count int) {

@@ -550,8 +550,9 @@ spec:
                     type: integer
                 type: object
               listObjects:
-                description: listObjects makes a dry run list the objects of one bucket
-                  in status.listing. It reads every run, unless run is set.
+                description: |-
+                  listObjects makes a dry run list the objects of one bucket, or the entries of one key-value bucket, in
+                  status.listing. It reads every run, unless run is set.
                 properties:
                   after:
                     description: after lists only the keys that sort after this one.
@@ -592,22 +593,32 @@ spec:
                       rule: has(self.prefixes) && size(self.prefixes) > 0 || has(self.keys)
                         && size(self.keys) > 0
                   source:
-                    description: source is the name of the GarageCluster that was
-                      backed up.
+                    description: source is the name of the GarageCluster or NatsConnection
+                      that was backed up.
                     maxLength: 253
                     minLength: 1
                     pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                     type: string
+                  stream:
+                    description: stream is the name of a key-value bucket's stream
+                      in the backup, such as `KV_config`.
+                    maxLength: 255
+                    minLength: 4
+                    pattern: ^KV_
+                    type: string
                 required:
-                - bucket
                 - source
                 type: object
+                x-kubernetes-validations:
+                - message: exactly one of bucket and stream must be set
+                  rule: has(self.bucket) != has(self.stream)
               nats:
                 description: nats selects streams, and the accounts to restore them
                   into.
                 items:
-                  description: NATSTarget restores streams of one source, with their
-                    consumers.
+                  description: |-
+                    NATSTarget restores streams of one source, with their consumers. With entries or onlyMissing, it instead writes
+                    entries into existing key-value buckets, as new revisions.
                   properties:
                     connectionRef:
                       description: |-
@@ -630,6 +641,41 @@ spec:
                       required:
                       - name
                       type: object
+                    entries:
+                      description: |-
+                        entries restores only these keys of the selected streams, which must be key-value buckets. The restore fails
+                        without a change if a prefix or a key matches no entry in the backup.
+                      properties:
+                        keys:
+                          description: keys chooses the objects with exactly these
+                            keys.
+                          items:
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                          maxItems: 256
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        prefixes:
+                          description: prefixes chooses the objects whose keys start
+                            with one of these, such as `contracts/`.
+                          items:
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                          maxItems: 256
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      type: object
+                      x-kubernetes-validations:
+                      - message: at least one prefix or key is required
+                        rule: has(self.prefixes) && size(self.prefixes) > 0 || has(self.keys)
+                          && size(self.keys) > 0
+                    onlyMissing:
+                      description: |-
+                        onlyMissing restores only the keys that a key-value bucket does not have, or has deleted. It needs no
+                        acknowledgement, and never replaces a value, so clients can keep writing.
+                      type: boolean
                     rename:
                       description: rename restores selected streams under other names.
                       items:
@@ -718,6 +764,16 @@ spec:
                 minLength: 1
                 pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                 type: string
+              until:
+                description: |-
+                  until restores each stream as of this time: the last copy from before it, and the messages up to that time from the
+                  next copy. Consumers and buckets are as in the earlier copy. A message that was both published and removed between
+                  two backups is in no copy.
+                format: date-time
+                pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
+                type: string
             type: object
             x-kubernetes-validations:
             - message: 'spec is immutable: create another HoldfastRestore'
@@ -729,6 +785,8 @@ spec:
                 has(self.dryRun) && self.dryRun
             - message: run and copies exclude each other
               rule: '!has(self.run) || !has(self.copies)'
+            - message: run and until exclude each other
+              rule: '!has(self.until) || !has(self.run)'
             - message: listObjects requires dryRun, and scheduleName or path
               rule: '!has(self.listObjects) || has(self.dryRun) && self.dryRun &&
                 (has(self.scheduleName) || has(self.path))'
@@ -1248,7 +1306,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               objects:
-                description: objects is the result for the objects of all buckets.
+                description: objects is the result for the objects of all buckets,
+                  and for selected key-value entries.
                 properties:
                   failed:
                     description: failed is the number of objects that are not restored.
