@@ -24,7 +24,7 @@ import (
 func TestRandomHistoryIsRestored(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()
-	checkHistory(t, tier.Seed(), 16)
+	expectHistoryIsRestored(t, tier.Seed(), 16)
 }
 
 func TestLongRandomHistoriesAreRestored(t *testing.T) {
@@ -33,14 +33,14 @@ func TestLongRandomHistoriesAreRestored(t *testing.T) {
 		seed := 1000*tier.Seed() + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			checkHistory(t, seed, 50)
+			expectHistoryIsRestored(t, seed, 50)
 		})
 	}
 }
 
-// checkHistory changes streams at random between backups, some of which are killed or never verified. After each prune,
-// every retained copy must restore what a stock client read from its stream.
-func checkHistory(t *testing.T, seed uint64, runs int) {
+// expectHistoryIsRestored changes streams at random between backups, some of which are killed or never verified.
+// After each prune, every retained copy must restore what a stock client read from its stream.
+func expectHistoryIsRestored(t *testing.T, seed uint64, runs int) {
 	t.Helper()
 	accounts := startNATS(t, "", 1)
 	h := &history{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), source: accounts[0]}
