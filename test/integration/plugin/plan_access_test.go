@@ -3,6 +3,7 @@
 package plugin
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -11,7 +12,6 @@ import (
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
-	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -146,7 +146,7 @@ func TestAnyoneHasAccessUntilEveryServerHasTheLogins(t *testing.T) {
 
 	f.ok(f.jetStream().Stream(t.Context(), "orders"))
 	f.Expect(f.run("status natsstream/orders").String()).
-		To(gomega.MatchRegexp("client anyone .* through demo-0, until every server has the logins"))
+		To(gomega.MatchRegexp("client - anyone .* through demo-0, until every server has the logins"))
 }
 
 func TestAdviceNamesTheLimitOfAStaticAccount(t *testing.T) {
@@ -162,7 +162,7 @@ func TestAdviceNamesTheLimitOfAStaticAccount(t *testing.T) {
 
 	f.Create("NatsStream", "orders", "connectionRef: {name: shop}, maxBytes: 10Mi")
 
-	f.Eventually(func() string { return wait.Message(f.Waits("NatsStream", "orders")) }).WithTimeout(settleTime).
+	f.Eventually(func() string { return fmt.Sprint(f.Waits("NatsStream", "orders")) }).WithTimeout(settleTime).
 		Should(gomega.ContainSubstring("limit maxFileStore in the NatsCluster's spec.staticAuth"))
 }
 
