@@ -64,7 +64,11 @@ func (c *Cluster) noteSuspicions(cluster *v1beta1.NatsCluster) {
 	hasFullerReplica := func(d v1beta1.DamagedStream) bool { return len(d.Intact) > 0 && !replicas.NeedsChoice(d.Reason) }
 	lacking := lists.FlatMap(suspected, func(d v1beta1.DamagedStream) []string { return d.Damaged })
 	c.finding = "messages of " + streams + " may be missing"
-	if lists.All(suspected, hasFullerReplica) {
+	missedPurge := func(d v1beta1.DamagedStream) bool { return d.Reason == v1beta1.ReasonPurgeMissed }
+	switch {
+	case lists.All(suspected, missedPurge):
+		c.finding = "a replica on " + msgfmt.Names(lists.Unique(lacking)) + " has purged messages of " + streams
+	case lists.All(suspected, hasFullerReplica) && !slices.ContainsFunc(suspected, missedPurge):
 		c.finding = "a replica on " + msgfmt.Names(lists.Unique(lacking)) + " lacks messages of " + streams
 	}
 

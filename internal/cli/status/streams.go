@@ -112,6 +112,8 @@ func describeDamage(d v1beta1.DamagedStream) string {
 	switch {
 	case d.Reason == v1beta1.ReasonMessagesLost:
 		return "messages are probably lost"
+	case d.Reason == v1beta1.ReasonPurgeMissed:
+		return "purged messages remain on " + servers
 	case !replicas.IsSuspected(d):
 		return strings.TrimSuffix("damaged on "+servers, " on ")
 	case replicas.NeedsChoice(d.Reason):

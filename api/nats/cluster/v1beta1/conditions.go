@@ -73,6 +73,8 @@ const (
 	ReasonFilesDamaged = "FilesDamaged"
 	// ReasonReplicasDiffer (False) means that the counts differ, but do not prove which replica is right.
 	ReasonReplicasDiffer = "ReplicasDiffer"
+	// ReasonPurgeMissed is the reason of a suspected stream whose replica has purged messages again after a crash.
+	ReasonPurgeMissed = "PurgeMissed"
 	// ReasonReplicasDiverged (False) means that a replica does not follow the others, and may have other messages.
 	ReasonReplicasDiverged = "ReplicasDiverged"
 	// ReasonRaftStateCorrupt (False) means that a server cannot load the Raft state of a group, or has an impossible

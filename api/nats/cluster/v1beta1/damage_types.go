@@ -54,7 +54,8 @@ type DamagedStream struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=40
 	OtherCreated string `json:"otherCreated,omitempty"`
-	// reason is MessagesMissing, FilesDamaged, ReplicasDiffer, ReplicasDiverged, RaftStateCorrupt or ConsumerAhead.
+	// reason is MessagesMissing, FilesDamaged, ReplicasDiffer, ReplicasDiverged, RaftStateCorrupt, ConsumerAhead or
+	// PurgeMissed.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=32
@@ -62,7 +63,7 @@ type DamagedStream struct {
 	// suspected is true if nothing proves that the difference is damage.
 	// +optional
 	Suspected *bool `json:"suspected,omitempty"`
-	// damaged lists the servers whose replica lacks messages or does not follow the leader.
+	// damaged lists the servers whose replica lacks messages, has purged ones, or does not follow the leader.
 	// +optional
 	// +listType=atomic
 	Damaged ServerNames `json:"damaged,omitempty"`

@@ -155,7 +155,8 @@ func (o *Observer) Check(ctx context.Context, servers Servers) settled.Verdict {
 }
 
 func (o *Observer) check(ctx context.Context, api settled.MonitorAPI, targets []settled.Target) settled.Verdict {
-	verdict := settled.Check(ctx, api, targets, o.Cluster.Spec.JetStream != nil, o.Cluster.Status.ToleratedDifferences...)
+	verdict := settled.Check(ctx, api, targets, o.Cluster.Spec.JetStream != nil, o.Cluster.Status.ToleratedDifferences...).
+		WithMissedPurges(o.Cluster.Status.SuspectedStreams)
 	verdict.MetaMembers = NamePeers(o.Cluster, verdict.MetaMembers)
 	verdict.MetaOffline = NamePeers(o.Cluster, verdict.MetaOffline)
 	return verdict

@@ -148,7 +148,7 @@ func (g Group) IsIdentical() bool {
 // HasHole reports whether a replica lacks messages within a run that another has completely, although no rule deletes
 // messages there.
 func (g Group) HasHole() bool {
-	for r, other := range g.pairs() {
+	for r, other := range g.WithoutMissedPurge().pairs() {
 		isHole := other.isContiguous() && r.holes(other.Contents) > 0
 		if isHole && !g.leavesGaps(r) && g.lacks(r, other) {
 			return true
@@ -167,7 +167,8 @@ func (g Group) IsSampledOnce() bool {
 // IsSuspicion reports whether the finding would not prove damage even if it lasted.
 func (g Group) IsSuspicion() bool {
 	hasLostRaftState := slices.ContainsFunc(g.Replicas, func(r Replica) bool { return r.State == Unloaded })
-	return LacksMessages(g.Reason) && !g.HasHole() && !hasLostRaftState
+	mayLackMessages := LacksMessages(g.Reason) && !g.HasHole() && !hasLostRaftState
+	return mayLackMessages || g.Reason == v1beta1.ReasonPurgeMissed
 }
 
 // IsProven reports whether this observation shows damage.

@@ -112,6 +112,17 @@ func (v *Verdict) compare(groups []merged, tolerances map[Group]replicas.Toleran
 	}
 }
 
+// WithMissedPurges returns the verdict with what status.suspectedStreams knows about replicas that have missed a purge.
+// It modifies Replicas.
+func (v Verdict) WithMissedPurges(suspected []v1beta1.DamagedStream) Verdict {
+	for _, d := range suspected {
+		if g, exists := v.Replicas[d.GroupReference]; exists && d.Reason == v1beta1.ReasonPurgeMissed {
+			v.Replicas[d.GroupReference] = g.WithPurgeMissedBy(d.Damaged)
+		}
+	}
+	return v
+}
+
 // compareWithEnd adds the finding for a consumer that is beyond the end of its stream. If a majority of its replicas is
 // not, the others have a damaged position. Otherwise the stream has lost its end.
 func compareWithEnd(consumer replicas.Group, g merged, end uint64) replicas.Group {

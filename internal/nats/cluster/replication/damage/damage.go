@@ -65,6 +65,12 @@ type Result struct {
 func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 	tolerated, unmeasured := t.explain(snap, now)
 	found := findings(snap)
+	for id, g := range found {
+		if h := t.histories[id]; h != nil {
+			found[id] = g.WithPurgeMissedBy(h.unpurged)
+		}
+	}
+
 	entries := map[settled.Group]v1beta1.DamagedStream{}
 	for _, d := range replicas.Entries(snap.Cluster.Status) {
 		id := d.GroupReference
@@ -295,6 +301,11 @@ func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedS
 		parts = []string{msgfmt.Names(g.Damaged) + " cannot use its Raft state, and can deliver messages a second time"}
 	case id.Consumer != "" || g.Reason == v1beta1.ReasonRaftStateCorrupt:
 		parts = []string{msgfmt.Names(g.Damaged) + " cannot use its Raft state"}
+	case g.Reason == v1beta1.ReasonPurgeMissed:
+		d.Missing = signedRange(purgedSpan(g))
+		parts = []string{
+			"since a crash, " + msgfmt.Names(g.Damaged) + " has messages that were probably purged", describeCounts(g),
+		}
 	default:
 		parts = []string{describeCounts(g)}
 	}

@@ -115,6 +115,9 @@ func (t *Tracker) Resolve(id settled.Group, server string, result scrub.Surplus)
 	passed := d.group.Without(d.lacking)
 	switch {
 	case len(d.open) > 0:
+	case len(d.lacking) == 0 && h.mayHaveMissedPurge(d.group): // the files have a record of each removal
+		h.unpurged = d.group.Intact
+		h.doubt = nil
 	case len(d.lacking) == 0:
 		h.unsaved = h.unsaved.Join(toleranceFor(passed))
 		for _, r := range lists.Map(passed.Damaged, passed.On) { // a compaction removes the records that excuse it

@@ -107,6 +107,11 @@ type history struct {
 	late []string
 	// copied has the servers with a new replica, until the replicas match.
 	copied []string
+	// restarts has the servers whose process has recently changed, and unpurged those that have missed a purge since.
+	restarts map[string]restart
+	unpurged []string
+	// removedAt is when a changed rule can last have removed messages.
+	removedAt time.Time
 	// baseline is the tolerance from before them, so that one replica's explained difference hides no loss of another.
 	baseline replicas.Tolerance
 	// unsaved is added to the status until that has it, so that a failed write loses nothing.
@@ -128,6 +133,11 @@ type sighting struct {
 	store string
 	// process is the ID of its server.
 	process string
+	// wasStopped is true once that process has been asked to stop.
+	wasStopped bool
+	// removed counts the sequences that the replica lacked at the time at.
+	removed uint64
+	at      time.Time
 }
 
 // A position has the lowest first sequence, the highest last sequence and the lowest count of the current replicas.
@@ -189,8 +199,12 @@ func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances,
 			g.Tolerance.Accepted = seqset.Range{}
 		}
 		h.noteLate(g, snap)
+		h.noteStops(snap)
+		h.noteRestarts(g, snap, now)
 		h.noteChanges(g, snap, now)
-		all[id] = h.advance(g, entry.Damaged, now)
+		h.noteRemovals(g, now)
+		h.noteMissedPurge(g)
+		all[id] = h.advance(g, slices.Concat(entry.Damaged, h.unpurged), now)
 		unmeasured = unmeasured || (!h.changedAt.IsZero() && len(g.Current()) > 1)
 	}
 
@@ -201,7 +215,7 @@ func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances,
 
 // newHistory returns the history of a stream that is observed for the first time. A new one has just got its consumers.
 func (t *Tracker) newHistory(g replicas.Group, now time.Time) *history {
-	h := &history{sightings: map[string]sighting{}}
+	h := &history{sightings: map[string]sighting{}, restarts: map[string]restart{}}
 	r := g.Current()[0]
 	if t.observedAt.IsZero() || r.Created.Before(t.observedAt.Add(-excuse.MaxSkew)) {
 		return h
@@ -235,7 +249,10 @@ func (h *history) noteChanges(g replicas.Group, snap observe.Snapshot, now time.
 
 	previous := h.latest
 	for _, r := range current {
-		seen := sighting{rules: r.Rules, store: storeOf(r, snap), process: snap.Settled.Servers[r.Server].ID}
+		seen := sighting{
+			rules: r.Rules, store: storeOf(r, snap), process: snap.Settled.Servers[r.Server].ID,
+			wasStopped: isStopping(snap, r.Server), removed: r.Removed.Min, at: now,
+		}
 		if before := cmp.Or(h.sightings[r.Server], previous, seen); before.rules != seen.rules {
 			h.causes.Change = h.causes.With(before.rules, seen.rules)
 			h.changed = lists.Unique(append(h.changed, r.Server))

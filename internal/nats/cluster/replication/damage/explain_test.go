@@ -112,8 +112,9 @@ func (l *timeline) snapshot() observe.Snapshot {
 		servers = append(servers, server)
 	}
 	return observe.Snapshot{
-		Cluster: l.cluster, Servers: fact.Known(servers), Settled: settled.Judge(o),
-		Disks: observe.JournalledDisks(l.cluster),
+		Cluster: l.cluster, Servers: fact.Known(servers),
+		Settled: settled.Judge(o).WithMissedPurges(l.cluster.Status.SuspectedStreams),
+		Disks:   observe.JournalledDisks(l.cluster),
 	}
 }
 

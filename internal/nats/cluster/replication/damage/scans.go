@@ -168,7 +168,7 @@ func isInRepair(repair *v1beta1.RepairStatus, d v1beta1.DamagedStream) bool {
 // inherit adds what the previous entry knew to the one that supersedes it.
 func inherit(d, previous v1beta1.DamagedStream, g replicas.Group) v1beta1.DamagedStream {
 	d.Scans = faultyScans(previous)
-	d.Missing = previous.Missing
+	d.Missing = cmp.Or(previous.Missing, d.Missing)
 	wasProvenByRaft := len(previous.Unloaded) > 0
 	hadProvenLoss := replicas.LacksMessages(previous.Reason) && !replicas.IsSuspected(previous) && !wasProvenByRaft
 	if hadProvenLoss || hasCorruptReplica(d) {

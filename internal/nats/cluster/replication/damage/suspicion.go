@@ -38,6 +38,13 @@ func SuspicionRemedies(cluster *v1beta1.NatsCluster, suspected ...v1beta1.Damage
 	switch {
 	case d.Reason == v1beta1.ReasonMessagesLost:
 		return []wait.Remedy{accept.Remedy("Restore any messages that you need from a backup, and then end this warning")}
+	case d.Reason == v1beta1.ReasonPurgeMissed:
+		return []wait.Remedy{
+			wait.Do("To remove the purged messages, rebuild the replica on "+d.Damaged[0],
+				"kubectl", "holdfast", "repair", cluster.Name+"/"+d.Damaged[0], "-n", cluster.Namespace).
+				Discarding(unknownLoss(d)),
+			accept.Remedy("If clients may still read them, accept the difference"),
+		}
 	case !replicas.NeedsChoice(d.Reason):
 		return []wait.Remedy{
 			wait.Do("To copy the missing messages, rebuild the replica on "+d.Damaged[0],

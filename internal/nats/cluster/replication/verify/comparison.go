@@ -191,13 +191,15 @@ func (c *comparison) plan(snap observe.Snapshot, state agent.State, tracker *dam
 		switch {
 		case isLate && own.State != replicas.Current:
 			c.results.add(id, scrub.Surplus{Unknown: "it is catching up after an outage"})
+		case slices.Contains(g.Damaged, c.server) && g.Reason == v1beta1.ReasonPurgeMissed:
+			c.results.add(id, scrub.Surplus{Unknown: "it has messages that the other replicas have purged"})
 		case slices.Contains(g.Damaged, c.server) && onlyCountsTell:
 			c.results.add(id, scrub.Surplus{Unknown: "its counts differ, which is not confirmed yet"})
-		case own.InMemory || g.HasEverySequence(c.server):
+		case own.InMemory || g.WithoutMissedPurge().HasEverySequence(c.server):
 		case !isOutlined:
 			c.results.add(id, scrub.Surplus{Unknown: "it changed during the scan, or the sidecar needs a rolling restart"})
 		default:
-			c.assign(o, g)
+			c.assign(o, g.WithoutMissedPurge())
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -153,6 +154,8 @@ func compare(e replicas.Evidence) Result {
 		return Result{Verdict: Damaged, Cause: "its replicas differ", Suspects: all}
 	case !g.IsComparable() || (g.Reason != "" && !g.IsSuspicion()):
 		return resultf(Failed, "its replicas are not all current")
+	case g.Reason == clusterv1beta1.ReasonPurgeMissed:
+		return resultf(Unverifiable, "%s may have purged messages", msgfmt.Names(g.Damaged))
 	case len(lacking) == 0:
 		return Result{Verdict: Verified}
 	case hasSoundSource:

@@ -185,7 +185,7 @@ func (l location) observe(ctx context.Context) settled.Verdict {
 		return settled.Target{Name: server.Name, At: monitorURL(server)}
 	})
 	return settled.Check(ctx, monitorapi.Client{}, targets, settled.WithJetStream,
-		l.cluster.Status.ToleratedDifferences...)
+		l.cluster.Status.ToleratedDifferences...).WithMissedPurges(l.cluster.Status.SuspectedStreams)
 }
 
 // monitorURL returns "" for a server without an address.
