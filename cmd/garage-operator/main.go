@@ -12,6 +12,7 @@
 //
 // The subcommands that flush a node key and repair a metadata database are documented in package metadatadir,
 // those that list block files in package diskscan, and the check of existing volumes in package volumecheck.
+// Package launcher has the two that start Garage with a higher limit of open files.
 package main
 
 import (

@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/agent/diskscan"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/launcher"
 	"github.com/holdfast-dev/holdfast/internal/garage/agent/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/garage/agent/volumecheck"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
@@ -19,6 +20,8 @@ import (
 // Run runs garage-operator with the given command-line arguments until ctx ends.
 func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 	switch {
+	case launcher.Handles(args):
+		return launcher.Run(args)
 	case len(args) > 1 && diskscan.IsScan(args[0]):
 		return report(diskscan.RunInPod(ctx, args))
 	case len(args) > 1 && args[0] == diskscan.SidecarCommand:

@@ -60,7 +60,7 @@ func NewProgram(args []string) (*Program, error) {
 	r.PodDefaults.Bind(flags)
 	flags.StringVar(&r.DefaultImage, "default-garage-image", defaultImage,
 		"Garage image for new GarageClusters that do not specify one.")
-	flags.StringVar(&r.ScanImage, "operator-image", "", "Image of this operator. Drains need it for the disk-scan Pod.")
+	flags.StringVar(&r.ScanImage, "operator-image", "", "Image of this operator, for disk scans and the launcher.")
 	flags.DurationVar(&p.DriftPeriod, "drift-period", 10*time.Minute,
 		"Interval between checks of an unchanged bucket or key in Garage.")
 	flags.BoolVar(&p.HasPools, "node-local-pools", false,

@@ -43,7 +43,7 @@ func TestFactorMigrationUnderLoad(t *testing.T) {
 	after := f.Pods()
 	nodes := f.Nodes()
 	for name, pod := range before {
-		if got := after[name].Spec.InitContainers; len(got) != 2 || !reflect.DeepEqual(got, pod.Spec.InitContainers) {
+		if got := after[name].Spec.InitContainers; len(got) != 3 || !reflect.DeepEqual(got, pod.Spec.InitContainers) {
 			t.Errorf("the init containers of %s changed to %+v", name, got)
 		}
 		if partitions := nodes[name].Status.Partitions; partitions == nil || *partitions != 256 {

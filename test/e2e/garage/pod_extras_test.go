@@ -64,7 +64,8 @@ func TestPodExtras(t *testing.T) {
 	f.Must(err)
 	f.Must(framework.Until(f.Context(), 3*time.Minute, "a Pod without the sidecar", func(context.Context) (bool, string) {
 		pod := f.Pods()[stuck]
-		return framework.PodReady(&pod) && len(pod.Spec.Containers) == 1 && len(pod.Spec.InitContainers) == 1,
+		const initContainers = 2 // the user's, and the launcher
+		return framework.PodReady(&pod) && len(pod.Spec.Containers) == 1 && len(pod.Spec.InitContainers) == initContainers,
 			string(pod.Status.Phase)
 	}))
 }

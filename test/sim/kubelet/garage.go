@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	garagelauncher "github.com/holdfast-dev/holdfast/internal/garage/agent/launcher"
 )
 
 // garageServer runs Garage. It has no flags for bind addresses, so its configuration file is rewritten.
@@ -18,6 +20,9 @@ func (garageServer) program() string    { return "/garage" }
 func (s garageServer) words(given []string) []string {
 	if len(given) == 0 {
 		return []string{s.program(), "server"} // the image's command
+	}
+	if len(given) > 2 && given[1] == garagelauncher.LaunchCommand {
+		return given[2:] // no init container has installed the launcher
 	}
 	return given
 }

@@ -109,6 +109,7 @@ func (r *reconciliation) readNodesAndPVCs(ctx context.Context) error {
 		return err
 	}
 	r.snap.Nodes = nodes
+	r.env.Admin.FindClosedS3Ports(ctx, nodes)
 	if err := workload.FindAwaitedPVCs(ctx, r.env.Live, r.snap); err != nil {
 		return err
 	}
@@ -158,7 +159,8 @@ func (r *reconciliation) checkPodExtras(ctx context.Context) outcome.Outcome {
 }
 
 func (r *reconciliation) renderSpec(context.Context) outcome.Outcome {
-	plan, desired, out := workload.Render(r.snap, r.secrets, r.retained, r.podDefaults, r.defaultImage)
+	defaults := workload.Defaults{Pods: r.podDefaults, GarageImage: r.defaultImage, OwnImage: r.env.OperatorImage}
+	plan, desired, out := workload.Render(r.snap, r.secrets, r.retained, defaults)
 	r.desired = desired
 	r.snap.Plan = plan
 	r.snap.Rendered = desired.Rendered
@@ -170,6 +172,7 @@ func (r *reconciliation) renderSpec(context.Context) outcome.Outcome {
 	r.out.report.Endpoints = new(plan.Endpoints())
 	r.warnAboutTags()
 	r.out.record(outcome.Outcome{Warnings: scanner.Warnings(r.snap)})
+	r.out.record(outcome.Outcome{Warnings: workload.LauncherWarnings(r.snap)})
 	return out
 }
 

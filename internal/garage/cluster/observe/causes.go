@@ -39,7 +39,7 @@ func ExplainPods(ctx context.Context, live client.Reader, nodes Nodes, now time.
 			problems[node.Name()] = node.Workload.CreateFailure(ctx, live)
 			nodes[i].Refusal = scheduling.CheckAdmitted(node.GarageNode.Namespace, node.Name(), problems[node.Name()])
 		case node.Pod != nil && node.Pod.DeletionTimestamp == nil && !node.Ready():
-			problems[node.Name()] = cmp.Or(node.HostProblem(), pods.Explain(ctx, live, node.Pod))
+			problems[node.Name()] = cmp.Or(node.HostProblem(), node.S3Problem(), pods.Explain(ctx, live, node.Pod))
 		}
 	}
 	return problems

@@ -41,6 +41,8 @@ type Node struct {
 	// DeadHost is closed if the node could start elsewhere, but its Pod is on a Kubernetes Node that is down.
 	// ExplainPods sets it.
 	DeadHost wait.Wait
+	// S3Closed is true if Garage runs, but has closed its S3 port for good. Admin.FindClosedS3Ports sets it.
+	S3Closed bool
 	// ScanPods are the disk-scan Pods that a drain created for this node.
 	ScanPods []corev1.Pod
 	// TaskPods are the short-lived Pods that a recovery created for this node.

@@ -21,9 +21,7 @@ type Started struct {
 }
 
 func (s Started) hasRevision(configHash, podSpecHash string) bool {
-	annotations := s.Template.Annotations
-	return annotations[v1beta2.AnnotationConfigHash] == configHash &&
-		annotations[v1beta2.AnnotationPodSpecHash] == podSpecHash
+	return hasRevision(s.Template.Annotations, configHash, podSpecHash)
 }
 
 // startedPool combines the members of a pool, which share their template.
@@ -40,11 +38,14 @@ func (p *Plan) startedPool(name string) Started {
 
 // finish adds the defaults to a node's Pod template, and sets its revision. A node that is otherwise up to date gets
 // nothing that would restart it.
-func (p *Plan) finish(out *Node, set *metav1.ObjectMeta, pod *corev1.PodTemplateSpec, t template, started Started) {
+func (p *Plan) finish(
+	out *Node, set *metav1.ObjectMeta, pod *corev1.PodTemplateSpec, t template, started Started, members ...Deployed,
+) {
 	p.defaults.Runtime.ApplyTo(pod)
 	p.completeSecurity(&pod.Spec, t)
 	p.keepEphemeralGracePeriod(pod, out.ConfigHash, started)
 	out.PodSpecHash = p.stamp(set, pod, out.ConfigMap.Name, out.ConfigHash)
+	p.chooseLaunch(out, members).applyTo(pod)
 
 	source := p.defaults.ImageSource
 	if started.hasRevision(out.ConfigHash, out.PodSpecHash) && !started.NeedsNewPod {

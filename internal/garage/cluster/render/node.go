@@ -84,7 +84,8 @@ func (p *Plan) Node(node *v1beta1.GarageNode, omitted ...string) (Node, error) {
 		return Node{}, err
 	}
 
-	p.finish(&out, &out.StatefulSet.ObjectMeta, &out.StatefulSet.Spec.Template, t, p.started[node.Name])
+	set := out.StatefulSet
+	p.finish(&out, &set.ObjectMeta, &set.Spec.Template, t, p.started[node.Name], p.deployed[node.Name])
 	return out, nil
 }
 

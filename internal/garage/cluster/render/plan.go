@@ -22,6 +22,10 @@ type Input struct {
 	SecurityContextsAsWritten bool
 	// Started is keyed by GarageNode name.
 	Started map[string]Started
+	// Deployed has every node with a workload, by GarageNode name.
+	Deployed map[string]Deployed
+	// OperatorImage provides the launcher. Without it, new Pods start Garage directly.
+	OperatorImage string
 	// RPC, Admin and Metrics locate the RPC secret, the Admin API token and the metrics token. Metrics.Name is empty if
 	// there is no metrics token.
 	RPC, Admin, Metrics SecretKey
@@ -80,6 +84,9 @@ type Plan struct {
 	pools        map[string]Node
 	hasMetadata  bool
 	restoring    map[int][]bool
+
+	deployed      map[string]Deployed
+	operatorImage string
 }
 
 // NewPlan validates the input without modifying it. It returns an *UnsupportedError for an invalid field.
@@ -107,6 +114,9 @@ func NewPlan(in Input) (*Plan, error) {
 		settings:     settings,
 		hasMetadata:  in.HasMetadata,
 		restoring:    restoringVolumes(in.Unstarted),
+
+		deployed:      in.Deployed,
+		operatorImage: in.OperatorImage,
 	}
 	if err := p.check(); err != nil {
 		return p, err

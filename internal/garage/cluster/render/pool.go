@@ -188,7 +188,8 @@ func (p *Plan) renderPool(pool v1beta2.NodeLocalPoolSpec) (Node, error) {
 	out.ConfigMap, _ = p.configMap(set.Name, out.Config, out.ConfigHash)
 	out.ConfigMap.Name = set.Name + "-config-" + out.ConfigHash
 	out.ConfigMap.Labels = maps.Clone(set.Labels)
-	p.finish(&out, &set.ObjectMeta, &set.Spec.Template, t, p.startedPool(pool.Name))
+	p.finish(&out, &set.ObjectMeta, &set.Spec.Template, t,
+		p.startedPool(pool.Name), p.deployedPool(pool.Name)...)
 
 	record := hostpath.OfPool(pool).Encode()
 	out.ConfigMap.Annotations[v1beta2.AnnotationDiskLayout] = record

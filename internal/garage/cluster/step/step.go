@@ -187,12 +187,14 @@ func (e Env) observeLive(ctx context.Context, snap observe.Snapshot) (observe.Sn
 	}
 
 	snap.Sites = observe.ObserveSites(ctx, snap.Sites)
+	e.Admin.FindClosedS3Ports(ctx, queried)
 	processes := e.Admin.Observe(ctx, queried)
 	snap.Nodes, err = observe.Read(ctx, e.Live, e.Backing, snap.Cluster)
 	if err != nil {
 		return observe.Snapshot{}, err
 	}
 
+	snap.Nodes.KeepClosedS3Ports(queried)
 	snap.Processes = processes.StillRunning(snap.Nodes)
 	return snap, nil
 }

@@ -114,20 +114,28 @@ func oldestByOrdinal(cluster string, names []string) map[int]string {
 	return slots
 }
 
+// Defaults are what the operator's flags contribute to every cluster.
+type Defaults struct {
+	Pods podspec.Defaults
+	// GarageImage is the default of spec.image, and OwnImage is the operator's image.
+	GarageImage, OwnImage string
+}
+
 // Render builds the desired objects. It blocks the reconcile if the spec is unsupported or would lose retained
 // data. The plan is returned even then, provided that the cluster-wide settings are valid.
 func Render(
-	snap observe.Snapshot, secrets credentials.Plan, retained Retained, defaults podspec.Defaults, operatorDefault string,
+	snap observe.Snapshot, secrets credentials.Plan, retained Retained, operator Defaults,
 ) (*render.Plan, Objects, outcome.Outcome) {
 	in := render.Input{
 		Cluster:      snap.Cluster,
-		DefaultImage: defaultImage(snap, operatorDefault),
+		DefaultImage: defaultImage(snap, operator.GarageImage),
 		Pools:        snap.Pools.Specs,
 		HasMetadata:  retained.hasMetadata(snap.Cluster),
 		RPC:          render.SecretKey{Name: secrets.RPC, Key: render.KeyRPCSecret},
 		Admin:        render.SecretKey{Name: secrets.Static, Key: render.KeyAdminToken},
 	}
-	setPodDefaults(&in, snap, defaults)
+	setPodDefaults(&in, snap, operator.Pods)
+	setLauncher(&in, snap, operator.OwnImage)
 	if secrets.Metrics {
 		in.Metrics = render.SecretKey{Name: secrets.Static, Key: render.KeyMetricsToken}
 	}

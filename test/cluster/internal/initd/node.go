@@ -47,7 +47,22 @@ func runNode(args []string) error {
 	if err := nodeMounts(c, n); err != nil {
 		return err
 	}
+	if err := lowerFileLimit(); err != nil {
+		return err
+	}
 	return serveNode(c, n)
+}
+
+// lowerFileLimit gives the node's services systemd's default soft limit of open files, which containerd 2 passes on to
+// its containers. The services are Go programs, which raise the limit for themselves.
+func lowerFileLimit() error {
+	const systemdDefault = 1024
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		return err
+	}
+	limit.Cur = min(systemdDefault, limit.Max)
+	return syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
 }
 
 // serveNode runs the services of a node until SIGTERM.

@@ -152,7 +152,8 @@ func (in Input) candidate() (Node, bool) {
 	older := func(node Node) bool { return in.checkNoDowngrade(node).Blocks() }
 	draining := func(node Node) bool { return node.Disconnect }
 	full := func(node Node) bool { return node.Full }
-	for _, preferred := range []func(Node) bool{Node.fresh, Node.down, Node.unready, full, draining, older} {
+	preferences := []func(Node) bool{Node.fresh, Node.down, Node.servesOnlyPeers, Node.unready, full, draining, older}
+	for _, preferred := range preferences {
 		if at := slices.IndexFunc(waiting, preferred); at >= 0 {
 			return waiting[at], true
 		}
@@ -200,6 +201,7 @@ func (in Input) replace(plan Plan, node Node, journal *v1beta2.StorageRollout, n
 	plan.Gates = wait.Check(v, v.checks()...)
 	if len(plan.Gates) > 0 {
 		plan.Wake = v.timeUntilStable()
+		plan.Gates[0] = v.explainClosedS3(plan.Gates[0])
 		return plan
 	}
 

@@ -29,6 +29,9 @@
 // ignore it while its Pod is unscheduled. A step ends early if it is waiting for an unready node that needs its own
 // step. While a step waits, manual edits to the workloads of up-to-date nodes are reverted.
 //
+// A node that has closed its S3 port gets a step like an outdated one, unless it runs on an EmptyDir. It need not wait
+// for other nodes with a closed S3 port, as long as they serve their peers.
+//
 // No step begins during a drain, so that the drain can always be cancelled. The exception is a node that is down after
 // the role was removed: both finishing and cancelling the drain need that node. The source of a drain also gets one
 // step before it loses its role, which makes S3 clients reconnect to other nodes.

@@ -88,12 +88,44 @@ type view struct {
 }
 
 func (in Input) viewFor(node Node, now time.Time) view {
+	if node.S3Closed {
+		in = in.withoutClosedPeers(node)
+	}
+
 	v := view{Input: in, node: node, now: now, unhealthy: health.WhyUnhealthy(in.Members)}
 	unhealthyDuringStep := in.Journal != nil && v.unhealthy != ""
 	if node.unready() || unhealthyDuringStep {
 		v.without = node.Name
 	}
 	return v
+}
+
+// withoutClosedPeers returns the input for a node that has closed its S3 port. The same clients have often closed the
+// ports of other nodes, which must not wait for each other. Those count as long as they serve their peers.
+func (in Input) withoutClosedPeers(node Node) Input {
+	in.Nodes = slices.Clone(in.Nodes)
+	in.Members = slices.Clone(in.Members)
+	for i, peer := range in.Nodes {
+		if peer.Name == node.Name || !peer.S3Closed {
+			continue
+		}
+
+		in.Nodes[i].Ignored = true
+		at := slices.IndexFunc(in.Members, func(member health.Member) bool { return member.Name == peer.Name })
+		if at >= 0 && peer.servesOnlyPeers() {
+			in.Members[at].External = true // it cannot be queried, and the other members must see it
+		}
+	}
+	return in
+}
+
+// explainClosedS3 adds to a gate why the node must restart, if it has closed its S3 port.
+func (v view) explainClosedS3(w wait.Wait) wait.Wait {
+	if !v.node.S3Closed {
+		return w
+	}
+	w.Cause = v.node.Name + " has closed its S3 port and must restart, but " + w.Cause
+	return w
 }
 
 // checks returns the gates that apply to the node. Suspension and scheduling always apply, and are the only gates for a

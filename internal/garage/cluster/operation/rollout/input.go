@@ -84,6 +84,9 @@ type Node struct {
 	Runs, Ran fact.Fact[adminapi.Version]
 	// RestartRequested reports whether another tool, such as kubectl rollout restart, has added to the Pod template.
 	RestartRequested bool
+	// S3Closed reports whether Garage has closed its S3 port, and a new Pod can reopen it without a loss. The node may
+	// still serve its peers.
+	S3Closed bool
 	// Disconnect reports whether the node is about to lose its role in a drain, and must restart first to close the
 	// connections of S3 clients.
 	Disconnect bool
@@ -140,6 +143,9 @@ func (n Node) unready() bool { return n.Pod == nil || !n.Pod.Ready }
 // down reports whether the node serves neither clients nor peers, so that replacing its Pod costs no availability.
 func (n Node) down() bool { return n.unready() && !n.Reachable && !n.Seen }
 
+// servesOnlyPeers reports whether the node has closed its Admin port as well as its S3 port, while others still see it.
+func (n Node) servesOnlyPeers() bool { return n.S3Closed && !n.Reachable && n.Seen }
+
 // mustStay reports whether the node keeps its Pod for a reason that can last, so that nothing may wait for its restart.
 func (n Node) mustStay() bool { return n.Unschedulable.Blocks() || n.checkNames().Blocks() }
 
@@ -159,7 +165,7 @@ func (n Node) fresh() bool { return n.ID == "" && !n.Reachable && !n.Predecessor
 func (n Node) behind() bool {
 	switch {
 	case n.Pod != nil:
-		return n.Pod.Revision != n.Rendered || n.RestartRequested || n.Disconnect
+		return n.Pod.Revision != n.Rendered || n.RestartRequested || n.Disconnect || n.S3Closed
 	case n.Workload != nil:
 		return n.Workload.Revision != n.Rendered
 	}

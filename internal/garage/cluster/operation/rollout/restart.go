@@ -31,6 +31,7 @@ func withRestartState(ctx context.Context, env step.Env, snap observe.Snapshot, 
 		built.Disconnect = scheduling.FitsOwnNode(ctx, env.Live, restartOf(snap, node))
 	}
 
+	built.S3Closed = node.NeedsRestart()
 	built.Predecessor = node.Pod.Annotations[v1beta2.AnnotationPredecessor] == "true"
 	built.Ephemeral = checkNoEmptyDir(node).Blocks()
 	if built.Pod.Revision != built.Rendered {

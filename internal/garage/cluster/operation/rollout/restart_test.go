@@ -56,6 +56,53 @@ func TestRestartsPassTheGates(t *testing.T) {
 	}
 }
 
+func TestClosedS3PortsAreReopenedThroughTheGates(t *testing.T) {
+	closeS3 := func(in *Input, names ...string) {
+		for _, name := range names {
+			in.node(name).S3Closed = true
+			in.node(name).Pod.Ready = false
+		}
+	}
+	closeAdmin := func(in *Input, name string) {
+		in.fail(name)
+		in.node(name).Seen = true
+	}
+
+	for name, tc := range map[string]struct {
+		change func(*Input)
+		// want is the node whose Pod is replaced, or "" if a gate blocks that.
+		want string
+	}{
+		"one node":  {change: func(*Input) {}, want: "b"},
+		"all nodes": {change: func(in *Input) { closeS3(in, "a", "c") }, want: "a"},
+		"two have closed their Admin ports too": {
+			change: func(in *Input) {
+				closeS3(in, "a", "c")
+				closeAdmin(in, "b")
+				closeAdmin(in, "c")
+			},
+			want: "b",
+		},
+		"another node is down":      {change: func(in *Input) { in.fail("c") }},
+		"another operation runs":    {change: func(in *Input) { in.Blocked = "a is draining" }},
+		"its PVC is being deleted":  {change: func(in *Input) { in.node("b").PVCProblem = terminatingPVCWait("data") }},
+		"the user has suspended it": {change: func(in *Input) { in.suspend("b") }},
+	} {
+		in := three()
+		closeS3(in, "b")
+		tc.change(in)
+
+		got := ""
+		if action := Decide(*in, now).Action; action != nil && action.Kind == Replace {
+			got = action.Node
+		}
+
+		if got != tc.want {
+			t.Errorf("%s: replaced node = %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
 func TestDrainSourceRestartsOnlyIfItCanReturn(t *testing.T) {
 	type state struct {
 		host    corev1.Node

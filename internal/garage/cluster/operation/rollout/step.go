@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
@@ -63,6 +64,9 @@ func Run(
 	return plan, step.Requeue(step.WhenActed, "the rollout advanced")
 }
 
+// longRun is the age from which a Pod that closes its S3 port shows a new incident, and not a restart that has failed.
+const longRun = 10 * time.Minute
+
 // countRestart fails if the action replaces a Pod a third time for one template, without a request by the user.
 func countRestart(env step.Env, snap observe.Snapshot, in Input, action Action) error {
 	node, _ := snap.Nodes.Get(action.Node)
@@ -75,14 +79,23 @@ func countRestart(env step.Env, snap observe.Snapshot, in Input, action Action) 
 	requests := maps.Clone(node.Workload.Template().Annotations)
 	maps.DeleteFunc(requests, func(key, _ string) bool { return strings.HasPrefix(key, v1beta2.GroupVersion.Group+"/") })
 	rendered := snap.Rendered[action.Node]
-	return env.Recreations.Count(recreate.Deletion{
+	deletion := recreate.Deletion{
 		Object: "the Pod of " + action.Node,
 		UID:    node.Pod.UID,
 		Target: fmt.Sprint(rendered.ConfigHash, rendered.PodSpecHash, requests),
 		Why:    "it differs from its template",
 		Retry: wait.Do("To try again, request a restart", "kubectl", "holdfast", "restart",
 			"garagecluster/"+snap.Cluster.Name, action.Node, "-n", snap.Cluster.Namespace),
-	})
+	}
+
+	if node.NeedsRestart() {
+		deletion.Why = "it has closed its S3 port"
+		deletion.Fixes = []wait.Remedy{wait.Do("Reduce the number of client connections, or raise the limit of open files")}
+		if env.Clock.Since(node.Pod.CreationTimestamp.Time) > longRun {
+			deletion.Target = node.Pod.UID // starts the count again
+		}
+	}
+	return env.Recreations.Count(deletion)
 }
 
 // TimeNeeded estimates how long Run may take, given the duration of one observation. Replacing a Pod takes two
@@ -107,7 +120,7 @@ func emitAction(recorder events.Recorder, snap observe.Snapshot, plan Plan) {
 	}
 
 	notes := map[Kind]string{
-		Replace: "Replacing the Pod of " + name,
+		Replace: msgfmt.Because("Replacing the Pod of "+name, node.S3Problem()),
 		Cancel:  "Cancelled the Pod replacement of " + name,
 		Release: "Finished replacing the Pod of " + name,
 		Correct: "Updated the Pod template of " + name + " without a restart",
@@ -206,7 +219,7 @@ func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node ob
 		Revision:    annotatedRevision(pod.Annotations),
 		Ready:       node.Ready(),
 		Terminating: pod.DeletionTimestamp != nil,
-		Why:         cmp.Or(node.HostProblem(), pods.NotReadyReason(pod)),
+		Why:         cmp.Or(node.HostProblem(), node.S3Problem(), pods.NotReadyReason(pod)),
 	}
 
 	if owner := metav1.GetControllerOf(pod); owner != nil {

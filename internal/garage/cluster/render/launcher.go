@@ -1,0 +1,174 @@
+package render
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/agent/launcher"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+)
+
+const (
+	// AnnotationLauncher names, on a Pod and its template, the operator image that raises Garage's limit of open files.
+	AnnotationLauncher = "garage.rajsingh.info/launcher"
+	// AnnotationLauncherFailed is set instead on a Pod that starts Garage directly, because that image did not run in
+	// an earlier Pod. Its value is a digest of the settings that failed.
+	AnnotationLauncherFailed = "garage.rajsingh.info/launcher-failed"
+)
+
+const (
+	// launcherName is the name of the init container and of its volume.
+	launcherName = "garage-operator-launcher"
+	// LauncherPath is the program that starts Garage.
+	LauncherPath = "/" + launcherName + "/launcher"
+
+	restartedAt      = "kubectl.kubernetes.io/restartedAt"
+	defaultContainer = "kubectl.kubernetes.io/default-container"
+	// evictableVolumes lists the emptyDirs that do not keep the Cluster Autoscaler from removing a Kubernetes Node.
+	evictableVolumes = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
+)
+
+// launcherRoom is the limit of ephemeral storage below which the copy of the binary could get the Pod evicted.
+var launcherRoom = resource.MustParse("256Mi")
+
+// Deployed is what a node runs. The zero value stands for a node without a workload.
+type Deployed struct {
+	// Template has the annotations of the workload's Pod template.
+	Template map[string]string
+	// Pool is the name of the node's pool, or "".
+	Pool string
+	// Pod is nil if the node has none.
+	Pod *corev1.Pod
+	// Restarts is true if the operator is about to replace the Pod although it is up to date.
+	Restarts bool
+}
+
+// isRestartDue reports whether the Pod is replaced anyway, so that a new launcher costs no restart.
+func (d Deployed) isRestartDue() bool {
+	if d.Pod == nil || EphemeralVolume(d.Pod.Spec) != "" {
+		return false
+	}
+	return d.Restarts || d.Template[restartedAt] != d.Pod.Annotations[restartedAt]
+}
+
+// failedLauncher returns the image of a launcher that keeps the Pod from starting, or "".
+func (d Deployed) failedLauncher() string {
+	if d.Pod == nil || pods.Ready(d.Pod) {
+		return ""
+	}
+
+	install := lists.FirstOrZero(d.Pod.Status.InitContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.Name == launcherName
+	})
+	garage := deref(pods.Container(d.Pod, ContainerGarage))
+	// The runtime names the file that it cannot execute, as on a noexec file system.
+	runtimeErrors := deref(garage.State.Waiting).Message + deref(garage.LastTerminationState.Terminated).Message
+	if pods.CannotStart(install) || strings.Contains(runtimeErrors, LauncherPath) {
+		return d.Pod.Annotations[AnnotationLauncher]
+	}
+	return ""
+}
+
+// A launch is how a Pod starts Garage. Its fields are the values of the two annotations, of which at most one is set.
+type launch struct{ image, failed string }
+
+func launchOf(annotations map[string]string) launch {
+	return launch{image: annotations[AnnotationLauncher], failed: annotations[AnnotationLauncherFailed]}
+}
+
+// chooseLaunch returns how the members of one workload start. The launcher is not part of the revision: a workload
+// keeps the one that it has until its Pod is replaced for another reason. A launcher that does not run is left out
+// until the image, the registry or the revision changes, or the user requests a restart.
+func (p *Plan) chooseLaunch(out *Node, members []Deployed) launch {
+	first := deref(lists.Find(members, func(d Deployed) bool { return d.Template != nil }))
+	attempt := digest.Of([]any{
+		p.operatorImage, p.defaults.ImageSource, out.ConfigHash, out.PodSpecHash, first.Template[restartedAt],
+	})[:hashLength]
+
+	fails := func(d Deployed) bool { return d.failedLauncher() != "" }
+	failsWithCurrent := func(d Deployed) bool { return fails(d) && d.failedLauncher() == p.operatorImage }
+	switch {
+	case slices.ContainsFunc(members, failsWithCurrent) || launchOf(first.Template).failed == attempt:
+		return launch{failed: attempt}
+	case slices.ContainsFunc(members, fails) || slices.ContainsFunc(members, Deployed.isRestartDue):
+		return launch{image: p.operatorImage}
+	case hasRevision(first.Template, out.ConfigHash, out.PodSpecHash):
+		return launchOf(first.Template)
+	}
+
+	// An edit was reverted before it reached this Pod.
+	for _, member := range members {
+		if member.Pod != nil && hasRevision(member.Pod.Annotations, out.ConfigHash, out.PodSpecHash) {
+			return launchOf(member.Pod.Annotations)
+		}
+	}
+	return launch{image: p.operatorImage}
+}
+
+func hasRevision(annotations map[string]string, configHash, podSpecHash string) bool {
+	return annotations[v1beta2.AnnotationConfigHash] == configHash &&
+		annotations[v1beta2.AnnotationPodSpecHash] == podSpecHash
+}
+
+// applyTo adds the launcher to a Pod template that has its resources and security contexts.
+func (l launch) applyTo(template *corev1.PodTemplateSpec) {
+	if l.failed != "" {
+		template.Annotations[AnnotationLauncherFailed] = l.failed
+	}
+	if l.image == "" || lacksRoomForLauncher(template.Spec) {
+		return
+	}
+
+	pod := &template.Spec
+	garage := &pod.Containers[0]
+	mount := corev1.VolumeMount{Name: launcherName, MountPath: "/" + launcherName}
+	pod.Volumes = append(pod.Volumes, corev1.Volume{
+		Name: launcherName, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}},
+	})
+	pod.InitContainers = append(pod.InitContainers, corev1.Container{
+		Name:                     launcherName,
+		Image:                    l.image,
+		ImagePullPolicy:          corev1.PullIfNotPresent,
+		Args:                     []string{launcher.InstallCommand, LauncherPath},
+		VolumeMounts:             []corev1.VolumeMount{mount},
+		SecurityContext:          scanSecurityContext(&corev1.Pod{Spec: *pod}),
+		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
+		// Equal resources leave the Pod's QoS class and its share of a quota as they are.
+		Resources: *garage.Resources.DeepCopy(),
+	})
+
+	mount.ReadOnly = true
+	garage.VolumeMounts = append(garage.VolumeMounts, mount)
+	garage.Command = append([]string{LauncherPath, launcher.LaunchCommand}, garage.Command...)
+
+	template.Annotations = podspec.Overlay(map[string]string{defaultContainer: ContainerGarage}, template.Annotations)
+	template.Annotations[AnnotationLauncher] = l.image
+	evictable := template.Annotations[evictableVolumes] + "," + launcherName
+	template.Annotations[evictableVolumes] = strings.TrimPrefix(evictable, ",")
+}
+
+func lacksRoomForLauncher(pod corev1.PodSpec) bool {
+	var total resource.Quantity
+	for _, container := range pod.Containers {
+		total.Add(container.Resources.Limits[corev1.ResourceEphemeralStorage])
+	}
+	return !total.IsZero() && total.Cmp(launcherRoom) < 0
+}
+
+// deployedPool returns the members of a pool, which share their template, ordered by name.
+func (p *Plan) deployedPool(name string) (members []Deployed) {
+	for _, node := range slices.Sorted(maps.Keys(p.deployed)) {
+		if member := p.deployed[node]; member.Pool == name {
+			members = append(members, member)
+		}
+	}
+	return members
+}

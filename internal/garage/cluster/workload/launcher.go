@@ -1,0 +1,36 @@
+package workload
+
+import (
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+// setLauncher gives the input what it needs to choose each workload's launcher.
+func setLauncher(in *render.Input, snap observe.Snapshot, operatorImage string) {
+	in.OperatorImage = operatorImage
+	in.Deployed = map[string]render.Deployed{}
+	for _, node := range snap.Nodes {
+		if node.Workload == nil {
+			continue
+		}
+		in.Deployed[node.Name()] = render.Deployed{
+			Template: node.Workload.Template().Annotations,
+			Pool:     node.GarageNode.Spec.NodeLocalPoolName,
+			Pod:      node.Pod,
+			Restarts: node.NeedsRestart() && !node.GarageNode.InPool(), // a new template would restart the whole pool
+		}
+	}
+}
+
+// LauncherWarnings names the nodes that run without the launcher because it has failed.
+func LauncherWarnings(snap observe.Snapshot) []string {
+	names := snap.Nodes.NamesWhere(func(node observe.Node) bool {
+		return node.Pod != nil && node.Pod.Annotations[render.AnnotationLauncherFailed] != ""
+	})
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"The operator's image did not run in the Pod of " + msgfmt.Names(names) + ", so Garage has the " +
+		"container runtime's limit of open files. Make that image available there, and request a restart"}
+}
