@@ -3,6 +3,7 @@
 package garage
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +25,7 @@ const (
 	twoBlocks = 64 << 10
 )
 
-// overwriteRows covers a defect of Garage that the guarantees describe.
+// overwriteRows covers a defect of Garage before 2.6 that the guarantees describe. Later versions must keep the object.
 func overwriteRows() []group {
 	return []group{{name: "overwrites", setup: setup{nodes: 3, laidOut: true}, rows: []row{
 		{name: "an interrupted one can delete the object", pitfalls: []int{30}, realOnly: true, run: interruptedOverwrite},
@@ -58,6 +59,9 @@ func missedOverwrite(l fixture) {
 	must.Succeed(l, l.stop(absent))
 	key := l.expectOverwriteToDelete(bucket, servers[:absent], keyOf)
 	must.Succeed(l, l.start(absent))
+	if l.version.KeepsOverwrittenObjects() {
+		return
+	}
 
 	l.each("the download ends early", l.all(), func(i int) bool {
 		_, err := bucket.Get(l.Context(), servers[i], key)
@@ -96,6 +100,14 @@ func failedOverwrite(l fixture) {
 	for _, i := range peers {
 		must.Succeed(l, l.start(i))
 	}
+	if l.version.KeepsOverwrittenObjects() {
+		l.each("the new object is readable", l.all(), func(i int) bool {
+			body, _ := bucket.Get(l.Context(), servers[i], key)
+			return bytes.Equal(body, block)
+		})
+		return
+	}
+
 	l.each("the object or its data is gone", l.all(), func(i int) bool {
 		_, err := bucket.Get(l.Context(), servers[i], key)
 		return errors.Is(err, io.ErrUnexpectedEOF) || (err != nil && strings.Contains(err.Error(), "NoSuchKey"))
@@ -120,7 +132,7 @@ func (l fixture) newBucket(name string) realgarage.Bucket {
 
 // expectOverwriteToDelete overwrites one existing object after another until one is gone from the servers, and returns
 // its key. It disconnects from each overwrite after a delay. The delay grows while the request fails and shrinks when
-// it succeeds, so it stays near the request's last step.
+// it succeeds, so it stays near the request's last step. On a version with the fix, it expects that none is gone.
 func (l fixture) expectOverwriteToDelete(
 	bucket realgarage.Bucket, servers realgarage.Cluster, existingKey func(attempt int) string,
 ) string {
@@ -157,12 +169,17 @@ func (l fixture) expectOverwriteToDelete(
 		for end := l.now().Add(3 * time.Second); !hasReturned && l.now().Before(end); l.wait(pollInterval) {
 			hasReturned = slices.ContainsFunc(servers, func(s *realgarage.Server) bool { return !isGone(s, key) })
 		}
+		if !hasReturned && l.version.KeepsOverwrittenObjects() {
+			l.Fatalf("%s is gone after %d overwrites", key, attempt+1)
+		}
 		if !hasReturned {
 			l.Logf("%s is gone after %d overwrites", key, attempt+1)
 			return key
 		}
 	}
 
-	l.Fatalf("none of %d overwrites deleted the object; if Garage is fixed, update the guarantees", overwriteAttempts)
+	if !l.version.KeepsOverwrittenObjects() {
+		l.Fatalf("none of %d overwrites deleted the object", overwriteAttempts)
+	}
 	return ""
 }

@@ -4,9 +4,11 @@ package garage
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,7 +34,8 @@ func TestGracePeriodKeepsOverwrittenObjects(t *testing.T) {
 			}
 			t.Parallel()
 
-			lost := lostInStop(t, engine, time.Duration(render.GracePeriodSeconds)*time.Second)
+			program := must.Return(realgarage.Default())(t)
+			lost := lostIn(t, program, engine, stopWithin(time.Duration(render.GracePeriodSeconds)*time.Second))
 
 			if len(lost) > 0 {
 				t.Errorf("unreadable objects = %v, want none", lost)
@@ -41,24 +44,50 @@ func TestGracePeriodKeepsOverwrittenObjects(t *testing.T) {
 	}
 }
 
-// This is the reason for the short grace period. It also shows that lostInStop can cause the loss.
-func TestLongGracePeriodLosesOverwrittenObjects(t *testing.T) {
+// The loss on older versions is the reason for the short grace period. It also shows that lostIn can cause a loss.
+func TestCancelledOverwritesLoseObjectsOnlyBeforeTheFix(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 
-	lost := lostInStop(t, "lmdb", time.Minute)
+	interruptions := map[string]interruption{"long grace period": stopWithin(time.Minute), "client disconnects": disconnect}
+	for _, program := range must.Return(realgarage.Programs())(t) {
+		for name, interrupt := range interruptions {
+			t.Run(program.Version+"/"+name, func(t *testing.T) {
+				t.Parallel()
 
-	t.Logf("%d of %d objects were lost", len(lost), stoppedOverwrites)
-	if len(lost) == 0 {
-		t.Error("no object was lost; if Garage is fixed, update render.GracePeriodSeconds and the guarantees")
+				lost := lostIn(t, program, "lmdb", interrupt)
+
+				wantLoss := !parseVersion(t, program.Version).KeepsOverwrittenObjects()
+				if hasLoss := len(lost) > 0; hasLoss != wantLoss {
+					t.Errorf("%d objects were lost, want a loss = %v", len(lost), wantLoss)
+				}
+			})
+		}
 	}
 }
 
-// lostInStop stops a node while its overwrites wait for slow peers, starts it again and repairs the tables. It returns
-// the keys of which some node serves neither the old nor the new content.
-func lostInStop(t *testing.T, engine string, grace time.Duration) (lost []string) {
+// An interruption ends the overwrites on the first node, which wait for its frozen peers. cancel disconnects the clients.
+type interruption func(l fixture, node *realgarage.Server, cancel func()) (hasStopped bool)
+
+// stopWithin stops the node with a grace period.
+func stopWithin(grace time.Duration) interruption {
+	return func(l fixture, node *realgarage.Server, _ func()) bool {
+		must.Succeed(l, node.Terminate(grace))
+		return true
+	}
+}
+
+func disconnect(l fixture, _ *realgarage.Server, cancel func()) bool {
+	l.wait(5 * time.Second) // Garage reaches the last step of each request
+	cancel()
+	l.wait(2 * time.Second) // and notices that its client has left
+	return false
+}
+
+// lostIn interrupts overwrites that wait for slow peers, and then repairs the tables. It returns the keys of which some
+// node has no complete version, or serves neither the old nor the new content.
+func lostIn(t *testing.T, program realgarage.Program, engine string, interrupt interruption) (lost []string) {
 	t.Helper()
-	program := must.Return(realgarage.Default())(t)
 	servers := startReal(t, program, realgarage.Options{
 		Nodes: 3, Settings: func(int) map[string]any { return map[string]any{"db_engine": engine} },
 	})
@@ -78,9 +107,16 @@ func lostInStop(t *testing.T, engine string, grace time.Duration) (lost []string
 	}
 
 	end := make(chan struct{})
+	clients, cancel := context.WithCancel(l.Context())
+	defer cancel()
 	var uploads sync.WaitGroup
+	var failed atomic.Int32
 	for _, key := range keys {
-		uploads.Go(func() { _ = bucket.PutUntil(l.Context(), stopping, key, newContent(key), end) })
+		uploads.Go(func() {
+			if err := bucket.PutUntil(clients, stopping, key, newContent(key), end); err != nil {
+				failed.Add(1)
+			}
+		})
 	}
 	const blocksPerKey = 3
 	l.each("the blocks are stored", l.all(), func(i int) bool { return l.onDisk(i) == blocksPerKey*stoppedOverwrites })
@@ -90,23 +126,37 @@ func lostInStop(t *testing.T, engine string, grace time.Duration) (lost []string
 		must.Succeed(l, peer.Freeze())
 	}
 	close(end)
-	must.Succeed(l, stopping.Terminate(grace))
+	hasStopped := interrupt(l, stopping, cancel)
 	uploads.Wait()
 	for _, peer := range peers {
 		must.Succeed(l, peer.Thaw())
 	}
 
-	must.Succeed(l, l.start(0))
+	if hasStopped {
+		must.Succeed(l, l.start(0))
+	}
 	must.Succeed(l, stopping.Await(l.Context()))
 	l.connected()
 	l.repairTables()
 
-	return slices.DeleteFunc(keys, func(key string) bool {
-		return !slices.ContainsFunc(servers.Cluster, func(server *realgarage.Server) bool {
-			body, err := bucket.Get(l.Context(), server, key)
-			return err != nil || (!bytes.Equal(body, oldContent(key)) && !bytes.Equal(body, newContent(key)))
-		})
+	lost = slices.DeleteFunc(keys, func(key string) bool { return l.isReadable(bucket, key) && l.isComplete(bucket, key) })
+	t.Logf("%d of %d overwrites were cancelled, and %d objects were lost", failed.Load(), stoppedOverwrites, len(lost))
+	return lost
+}
+
+// isReadable reports whether every node serves the old or the new content of the key.
+func (l fixture) isReadable(bucket realgarage.Bucket, key string) bool {
+	return !slices.ContainsFunc(l.cluster.(realCluster).Cluster, func(server *realgarage.Server) bool {
+		body, err := bucket.Get(l.Context(), server, key)
+		return err != nil || (!bytes.Equal(body, oldContent(key)) && !bytes.Equal(body, newContent(key)))
 	})
+}
+
+// isComplete reports whether InspectObject shows a complete version of the key.
+func (l fixture) isComplete(bucket realgarage.Bucket, key string) bool {
+	l.Helper()
+	versions := must.Return(l.client(0).InspectObject(l.Context(), bucket.ID, key))(l)
+	return slices.ContainsFunc(versions, func(v adminapi.ObjectVersion) bool { return !v.Incomplete })
 }
 
 // oldContent returns two unique blocks. The loss of a single block would show only when its file is deleted.

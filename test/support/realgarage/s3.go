@@ -19,6 +19,8 @@ import (
 // Bucket is a bucket together with a key that has full access to it.
 type Bucket struct {
 	Name, AccessKey, SecretKey string
+	// ID is set by NewBucket.
+	ID string
 }
 
 // NewBucket creates a bucket and its key. The cluster needs a layout, and name needs at least three characters.
@@ -58,6 +60,8 @@ func NewBucket(ctx context.Context, server *Server, name string) (Bucket, error)
 			return Bucket{}, fmt.Errorf("create bucket %s: %w", name, err)
 		}
 	}
+
+	bucket.ID = made.ID
 	return bucket, nil
 }
 

@@ -21,6 +21,10 @@ func (v Version) Compare(other Version) int {
 	return cmp.Or(cmp.Compare(v.Major, other.Major), cmp.Compare(v.Minor, other.Minor), cmp.Compare(v.Patch, other.Patch))
 }
 
+// KeepsOverwrittenObjects reports whether an overwrite that fails leaves the old or the new object. Before 2.6, it can
+// delete both.
+func (v Version) KeepsOverwrittenObjects() bool { return v.Compare(Version{Major: 2, Minor: 6}) >= 0 }
+
 // numbers finds the version behind the prefix of a build.
 var numbers = regexp.MustCompile(`[0-9]+\.[0-9]+\.[0-9]+`)
 
