@@ -77,6 +77,8 @@ spec:
         'garage.rajsingh.info/former-s3-member',
         'garage.rajsingh.info/grown-volumes',
         'garage.rajsingh.info/kubernetes-node',
+        'garage.rajsingh.info/launcher',
+        'garage.rajsingh.info/launcher-failed',
         'garage.rajsingh.info/listing',
         'garage.rajsingh.info/lost-node-id',
         'garage.rajsingh.info/lost-source-refused',

@@ -4497,8 +4497,8 @@ spec:
                       minLength: 1
                       type: string
                     damaged:
-                      description: damaged lists the servers whose replica lacks messages
-                        or does not follow the leader.
+                      description: damaged lists the servers whose replica lacks messages,
+                        has purged ones, or does not follow the leader.
                       items:
                         maxLength: 63
                         minLength: 1
@@ -4578,8 +4578,9 @@ spec:
                       minLength: 1
                       type: string
                     reason:
-                      description: reason is MessagesMissing, FilesDamaged, ReplicasDiffer,
-                        ReplicasDiverged, RaftStateCorrupt or ConsumerAhead.
+                      description: |-
+                        reason is MessagesMissing, FilesDamaged, ReplicasDiffer, ReplicasDiverged, RaftStateCorrupt, ConsumerAhead or
+                        PurgeMissed.
                       maxLength: 32
                       minLength: 1
                       type: string
@@ -5768,8 +5769,8 @@ spec:
                       minLength: 1
                       type: string
                     damaged:
-                      description: damaged lists the servers whose replica lacks messages
-                        or does not follow the leader.
+                      description: damaged lists the servers whose replica lacks messages,
+                        has purged ones, or does not follow the leader.
                       items:
                         maxLength: 63
                         minLength: 1
@@ -5849,8 +5850,9 @@ spec:
                       minLength: 1
                       type: string
                     reason:
-                      description: reason is MessagesMissing, FilesDamaged, ReplicasDiffer,
-                        ReplicasDiverged, RaftStateCorrupt or ConsumerAhead.
+                      description: |-
+                        reason is MessagesMissing, FilesDamaged, ReplicasDiffer, ReplicasDiverged, RaftStateCorrupt, ConsumerAhead or
+                        PurgeMissed.
                       maxLength: 32
                       minLength: 1
                       type: string
