@@ -4,6 +4,7 @@ package natscluster
 
 import (
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
@@ -16,8 +17,25 @@ import (
 // nats-server 2.15.4 skips a purge with keep when it replays its Raft log after a crash. Its main branch has a fix in
 // commit 4586b5476, with which this test no longer finds a difference.
 func TestPurgedMessagesThatACrashBringsBackAreRemoved(t *testing.T) {
+	t.Parallel()
+
+	for name, isObserved := range map[string]bool{"new stream": false, "observed stream": true} {
+		t.Run(name, func(t *testing.T) { purgeCrashAndRepair(t, isObserved) })
+	}
+}
+
+func purgeCrashAndRepair(t *testing.T, isObserved bool) {
 	const published, kept, later = 100, 10, 5
-	l := startDisks(t, published)
+	controller := controllerOptions{storeCheckImage: "controller:1"}
+	if isObserved {
+		controller.resync = time.Second
+	}
+	l := startDisksUnder(t, published, "", controller)
+	if isObserved {
+		suspected := func() any { return l.cluster("demo").Status.SuspectedStreams }
+		l.Consistently(suspected, 5*time.Second).Should(gomega.BeEmpty())
+	}
+
 	l.use(func(js jetstream.JetStream) error {
 		stream, err := js.Stream(t.Context(), "orders")
 		l.ok(nil, err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -48,6 +49,8 @@ type stored struct {
 	process string
 	uptime  time.Duration
 	isDown  bool
+	// exitCode is that of its previous container, if it is not 0.
+	exitCode int32
 	// isOverdue is true if its first message has outlived the age limit.
 	isOverdue bool
 	// hasWriteError is true if the server replies, but no replica on it counts as current.
@@ -108,6 +111,12 @@ func (l *timeline) snapshot() observe.Snapshot {
 		server := observe.Server{Name: name, StatefulSet: &appsv1.StatefulSet{}}
 		if l.hasSidecars {
 			server.Pod = podWithSidecar()
+		}
+		if s.exitCode != 0 {
+			server.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
+				Name:                 observe.Container,
+				LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: s.exitCode}},
+			}}
 		}
 		servers = append(servers, server)
 	}

@@ -60,12 +60,13 @@ func (h *history) noteRestarts(g replicas.Group, snap observe.Snapshot, now time
 	}
 
 	for _, r := range g.Current() {
-		before, isKnown := h.sightings[r.Server]
+		before := h.sightings[r.Server]
+		process := snap.Settled.Servers[r.Server].ID
 		switch {
 		case r.InMemory:
-		case !isKnown && h.processes == nil && hasCrashedLast(g, r.Server, snap):
+		case before.process == "" && h.processes[r.Server] != process && hasCrashedLast(g, r.Server, snap):
 			h.restarts[r.Server] = restart{at: now, isCrash: true}
-		case isKnown && before.process != "" && before.process != snap.Settled.Servers[r.Server].ID:
+		case before.process != "" && before.process != process:
 			hasItsFiles := before.store == storeOf(r, snap)
 			h.restarts[r.Server] = restart{
 				at:            now,
@@ -78,7 +79,7 @@ func (h *history) noteRestarts(g replicas.Group, snap observe.Snapshot, now time
 }
 
 // hasCrashedLast reports whether the server's container has failed and restarted after all other replicas had started.
-// That is all that a new Tracker can know.
+// That is all that is known about a replica that was not observed before its crash.
 func hasCrashedLast(g replicas.Group, server string, snap observe.Snapshot) bool {
 	container := ptr.Deref(pods.Container(snap.Known().Get(server).Pod, observe.Container), corev1.ContainerStatus{})
 	exit := container.LastTerminationState.Terminated

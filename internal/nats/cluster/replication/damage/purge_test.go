@@ -54,6 +54,14 @@ func TestPurgedMessagesThatACrashBringsBackAreReported(t *testing.T) {
 			l.crash("b")
 			l.trim(900, 1, 900)
 		}},
+		"the stream is first observed after the crash": {want: []string{"b"}, events: func(l *timeline) {
+			l.created = l.now
+			l.crash("b")
+			l.servers["b"].exitCode = 137
+			l.servers["a"].uptime = time.Hour
+			l.servers["c"].uptime = time.Hour
+			l.trim(900, 1, 900)
+		}},
 		"a purge of one subject": {want: []string{"b"}, events: func(l *timeline) {
 			l.crash("b")
 			l.leaveGaps(50, 0, 50)
