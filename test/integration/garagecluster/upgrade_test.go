@@ -4,6 +4,7 @@ package garagecluster
 
 import (
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 
@@ -33,6 +34,8 @@ func TestUpgradeToTheNewestGarageLosesNoWrite(t *testing.T) {
 	verify := f.startLedger(bucket, clusterName)
 
 	f.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = "dxflrs/garage:v" + newest })
+	f.Eventually(f.nodes, 5*time.Minute).Should(gomega.HaveEach(
+		gomega.HaveField("Status.Version", gomega.ContainSubstring(newest))))
 	f.awaitReady(cluster)
 
 	verify(f.server(0))
@@ -40,5 +43,4 @@ func TestUpgradeToTheNewestGarageLosesNoWrite(t *testing.T) {
 		f.Expect(bucket.Get(t.Context(), f.server(1), key)).To(gomega.Equal(content), key)
 	}
 	f.Expect(f.identities()).To(gomega.Equal(identities))
-	f.Expect(f.nodes()).To(gomega.HaveEach(gomega.HaveField("Status.Version", gomega.ContainSubstring(newest))))
 }
