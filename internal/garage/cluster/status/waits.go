@@ -308,6 +308,8 @@ func (r Report) healthWaits(next v1beta2.GarageClusterStatus, nodes map[string]v
 			waits = append(waits, node.Refusal)
 		case node.DeadHost.Blocks() && !r.snapshot().IsLost(node):
 			waits = append(waits, node.DeadHost)
+		case node.S3Closed && !node.NeedsRestart(): // it is still connected, and no rollout waits for it
+			down = append(down, gateNodes.Closed(name+": "+node.S3Problem()).On(name))
 		case ready != nil && !next.FactorMigration.Running() && r.isUnexplained(node, *ready):
 			down = append(down, gateNodes.Closed(name+": "+strings.TrimSuffix(ready.Message, ".")).On(name))
 		}
