@@ -49,7 +49,10 @@ func TestCancelledOverwritesLoseObjectsOnlyBeforeTheFix(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 
-	interruptions := map[string]interruption{"long grace period": stopWithin(time.Minute), "client disconnects": disconnect}
+	interruptions := map[string]interruption{
+		"long grace period":  stopWithin(time.Minute),
+		"client disconnects": disconnect,
+	}
 	for _, program := range must.Return(realgarage.Programs())(t) {
 		for name, interrupt := range interruptions {
 			t.Run(program.Version+"/"+name, func(t *testing.T) {
@@ -85,7 +88,7 @@ func disconnect(l fixture, _ *realgarage.Server, cancel func()) bool {
 }
 
 // lostIn interrupts overwrites that wait for slow peers, and then repairs the tables. It returns the keys of which some
-// node has no complete version, or serves neither the old nor the new content.
+// node serves neither the old nor the new content, and those of a sample that have no complete version.
 func lostIn(t *testing.T, program realgarage.Program, engine string, interrupt interruption) (lost []string) {
 	t.Helper()
 	servers := startReal(t, program, realgarage.Options{
@@ -139,7 +142,12 @@ func lostIn(t *testing.T, program realgarage.Program, engine string, interrupt i
 	l.connected()
 	l.repairTables()
 
-	lost = slices.DeleteFunc(keys, func(key string) bool { return l.isReadable(bucket, key) && l.isComplete(bucket, key) })
+	const inspectEvery = 15 // each call hashes the admin token, which takes seconds in an unoptimized build
+	for i, key := range keys {
+		if !l.isReadable(bucket, key) || (i%inspectEvery == 0 && !l.isComplete(bucket, key)) {
+			lost = append(lost, key)
+		}
+	}
 	t.Logf("%d of %d overwrites were cancelled, and %d objects were lost", failed.Load(), stoppedOverwrites, len(lost))
 	return lost
 }

@@ -20,11 +20,11 @@ func TestPurgedMessagesThatACrashBringsBackAreRemoved(t *testing.T) {
 	t.Parallel()
 
 	for name, isObserved := range map[string]bool{"new stream": false, "observed stream": true} {
-		t.Run(name, func(t *testing.T) { purgeCrashAndRepair(t, isObserved) })
+		t.Run(name, func(t *testing.T) { expectPurgeToHold(t, isObserved) })
 	}
 }
 
-func purgeCrashAndRepair(t *testing.T, isObserved bool) {
+func expectPurgeToHold(t *testing.T, isObserved bool) {
 	const published, kept, later = 100, 10, 5
 	controller := controllerOptions{storeCheckImage: "controller:1"}
 	if isObserved {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"strconv"
@@ -100,8 +101,9 @@ func (n Node) S3Problem() string {
 	case n.NeedsRestart():
 		return cause
 	case n.S3Closed:
-		return cause + "; a new Pod would lose its EmptyDir, so restart only the container: kubectl debug " + n.Pod.Name +
-			" -n " + n.Pod.Namespace + " --image=busybox --profile=restricted --target=garage -- kill 1"
+		return fmt.Sprintf("%s; a new Pod would lose its EmptyDir, so restart only the container: "+
+			"kubectl debug %s -n %s --image=busybox --profile=restricted --target=garage -- kill 1",
+			cause, n.Pod.Name, n.Pod.Namespace)
 	}
 	return ""
 }
