@@ -175,9 +175,13 @@ each stream and bucket, and the expired copies that are held. With a schedule, o
 HoldfastRestore manifest that names a destination, a Job reads the runs there and the contents of one. That changes
 nothing at the destination. If the manifest has no path, the command lists the folders of all schedules.
 
+With --all-namespaces, list every stream and bucket on the servers with the age of its last verified copy, the worst
+first. The command then exits with 2 if one has no copy, and with 3 if that cannot be told.
+
 With --bucket, list that bucket's objects in all runs, or in the one that --run names. Each version of an object has
 a row, with the runs that have it. --stream does the same for the entries of a key-value bucket.`,
 		Example: `  kubectl holdfast backups
+  kubectl holdfast backups --all-namespaces
   kubectl holdfast backups nightly --bucket garage/data --prefix contracts/
   kubectl holdfast backups nightly --stream nats/KV_config --key feature.search
   kubectl holdfast backups nightly --run 20300101T020000Z-1a2b3c4d
@@ -185,7 +189,13 @@ a row, with the runs that have it. --stream does the same for the entries of a k
 		ValidArgsFunction: a.complete(scheduleNames),
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
 			listsObjects := bucket != "" || stream != "" || source.objects.IsSet()
-			if len(args) == 0 && source.file == "" && source.run == "" && !listsObjects {
+			readsDestination := len(args) > 0 || source.file != "" || source.run != "" || listsObjects
+			switch {
+			case a.allNamespaces && readsDestination:
+				return errors.New("--all-namespaces takes no schedule, manifest, run or selection")
+			case a.allNamespaces:
+				return a.listCoverage(ctx, s)
+			case !readsDestination:
 				return a.listKnownRuns(ctx, s)
 			}
 
@@ -206,11 +216,31 @@ a row, with the runs that have it. --stream does the same for the entries of a k
 	}
 
 	source.addFlags(command)
+	command.Flags().BoolVarP(&a.allNamespaces, "all-namespaces", "A", false,
+		"List every stream and bucket with its last verified copy")
 	command.Flags().StringVar(&bucket, "bucket", "", "List the objects of this bucket: CLUSTER/NAME")
 	command.Flags().StringVar(&stream, "stream", "", "List the entries of this key-value bucket: CONNECTION/KV_NAME")
 	command.MarkFlagsMutuallyExclusive("bucket", "stream")
 	command.Flags().StringVar(&source.objects.After, "after", "", "List only the objects whose keys sort after this one")
 	return a.withOutput(command)
+}
+
+func (a *app) listCoverage(ctx context.Context, s *kube.Session) error {
+	found, err := backups.ReadOverview(ctx, s)
+	if err != nil {
+		return err
+	}
+
+	switch {
+	case len(found.Items) == 0:
+		a.note("No streams or buckets found.")
+		a.answerUnknown()
+	case found.HasUncovered():
+		a.answerNo()
+	case found.IsInconclusive():
+		a.answerUnknown()
+	}
+	return a.print(found)
 }
 
 func (a *app) listKnownRuns(ctx context.Context, s *kube.Session) error {

@@ -10,7 +10,6 @@ import (
 	_ "time/tzdata" // the image need not have time zones
 
 	"github.com/robfig/cron/v3"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -61,13 +60,13 @@ func (s *scheduler) sync(ctx context.Context) error {
 		return err
 	}
 
-	status.Path = folderOf(s.OwnerID, s.object)
 	status.NextScheduleTime = nil
-	s.summarize(backups)
+	s.summarize(backups, folderOf(s.OwnerID, s.object))
 	next, invalid := parseSchedule(spec, s.Clock.Now())
 	var overdue time.Time
 	if next != nil && !spec.Suspend && s.object.DeletionTimestamp == nil {
-		lastVerified := cmp.Or(status.LastVerified.StartedAt, &s.object.CreationTimestamp).Time
+		lastVerified := cmp.Or(status.LastVerified.StartedAt, status.Previous.NewestRun.StartedAt,
+			&s.object.CreationTimestamp).Time
 		overdue = next(next(lastVerified)) // one missed run is tolerated
 		err = s.trigger(ctx, next, backups)
 	}
@@ -172,42 +171,6 @@ func (s *scheduler) backups(ctx context.Context) ([]v1alpha1.HoldfastBackup, err
 		return cmp.Or(began(a).Compare(began(b)), cmp.Compare(a.Status.Run, b.Status.Run), cmp.Compare(a.Name, b.Name))
 	})
 	return backups, err
-}
-
-// summarize copies the outcome of the latest backups to the status, where it outlives their objects.
-func (s *scheduler) summarize(backups []v1alpha1.HoldfastBackup) {
-	status := &s.object.Status
-	for _, backup := range backups {
-		done := backup.Status
-		if done.StartedAt == nil || done.StartedAt.Before(status.LastVerified.StartedAt) {
-			continue
-		}
-		if meta.IsStatusConditionTrue(done.Conditions, v1alpha1.ConditionVerified) {
-			status.LastVerified = v1alpha1.Run{Name: done.Run, StartedAt: done.StartedAt, Verified: true, Totals: done.Total}
-		}
-		if !done.Phase.IsFinal() {
-			continue
-		}
-
-		reason := cmp.Or(done.Failure.Reason, v1alpha1.ReasonCompleted)
-		result := cmp.Or(outcome(&done.OperationStatus), "The run is verified.")
-		s.SetCondition(v1alpha1.ConditionLastBackupSucceeded, done.Phase == v1alpha1.PhaseCompleted, reason,
-			fmt.Sprintf("HoldfastBackup %s: %s", backup.Name, result))
-		s.repeat(done.Conditions, v1alpha1.ConditionPruned, v1alpha1.ConditionSourcesMatched)
-		if len(done.Runs) > 0 {
-			status.Runs = done.Runs
-			status.Inventory = done.Inventory
-		}
-	}
-}
-
-// repeat copies conditions of a backup, if it has them.
-func (s *scheduler) repeat(conditions []metav1.Condition, types ...string) {
-	for _, c := range conditions {
-		if slices.Contains(types, c.Type) {
-			s.SetCondition(c.Type, c.Status == metav1.ConditionTrue, c.Reason, c.Message)
-		}
-	}
 }
 
 // trigger creates one backup for all runs that are due, as soon as no other is unfinished.

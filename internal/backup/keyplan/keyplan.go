@@ -33,9 +33,18 @@ const (
 	recordPrefix = "Holdfast unfinished restore "
 )
 
+const schedulePrefix = "Holdfast backup schedule "
+
 // ScheduleLabel returns the start of the names of a schedule's keys.
 func ScheduleLabel(namespace, name string) string {
-	return "Holdfast backup schedule " + namespace + "/" + name
+	return schedulePrefix + namespace + "/" + name
+}
+
+// ScheduleOf returns the schedule whose key has the name, and false for any other key.
+func ScheduleOf(keyName string) (namespace, name string, isOfSchedule bool) {
+	schedule, isOfSchedule := strings.CutPrefix(LabelOf(adminapi.Key{Name: keyName}), schedulePrefix)
+	namespace, name, _ = strings.Cut(schedule, "/")
+	return namespace, name, isOfSchedule
 }
 
 // JobLabel returns the start of the names of the keys that only one Job uses.

@@ -8,7 +8,9 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	backupv1alpha1 "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/keyplan"
 	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
@@ -83,10 +85,15 @@ func ofBucket(ctx context.Context, c *catalog.Catalog, resource *v1beta1.GarageB
 	}
 
 	for _, key := range bucket.Keys {
-		if key.Permissions != (adminapi.Permissions{}) {
-			entry := describeKey(ctx, c, key, managers[key.ID])
-			report.Entries = append(report.Entries, entry.granting(key.Permissions, expiries[key.ID]))
+		if key.Permissions == (adminapi.Permissions{}) {
+			continue
 		}
+		entry, isOfSchedule := scheduleEntry(key)
+		neverExpires := isCurrent && expiries[key.ID].IsZero() // then it only has the name of such a key
+		if !isOfSchedule || neverExpires {
+			entry = describeKey(ctx, c, key, managers[key.ID]).granting(key.Permissions, expiries[key.ID])
+		}
+		report.Entries = append(report.Entries, entry)
 	}
 	if bucket.Website.Enabled {
 		report.Entries = append(report.Entries, Entry{
@@ -111,6 +118,16 @@ func describeKey(ctx context.Context, c *catalog.Catalog, key adminapi.BucketKey
 		entry.Details = []string{"no resource manages it"}
 	}
 	return entry
+}
+
+// scheduleEntry describes a key of a backup schedule, which is expired between its runs.
+func scheduleEntry(key adminapi.BucketKey) (entry Entry, isOfSchedule bool) {
+	namespace, name, isOfSchedule := keyplan.ScheduleOf(key.Name)
+	entry = Entry{
+		Kind: backupv1alpha1.KindSchedule, Namespace: namespace, Name: name, ID: key.ID, Allowed: []Action{Read},
+		Details: []string{"only during its runs"},
+	}
+	return entry, isOfSchedule && key.Permissions == adminapi.Permissions{Read: true}
 }
 
 // granting returns the entry with the permissions of a key that expires at the given time, which is zero for never.

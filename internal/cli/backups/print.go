@@ -32,6 +32,8 @@ type Listing struct {
 	Missing []v1alpha1.Item `json:"missing,omitempty"`
 	// Inventory is that of the schedule's last backup.
 	v1alpha1.Inventory
+	// Previous is where the schedule's earlier runs are.
+	Previous v1alpha1.PreviousDestination `json:"previous,omitzero"`
 	schedule client.Object
 }
 
@@ -39,6 +41,7 @@ type Listing struct {
 func (l Listing) With(schedule *v1alpha1.HoldfastBackupSchedule) Listing {
 	l.schedule = schedule
 	l.Inventory = schedule.Status.Inventory
+	l.Previous = schedule.Status.Previous
 	return l
 }
 
@@ -122,6 +125,7 @@ func (all Listings) Print(p *view.Printer) {
 		}
 		PrintProblems(p, "Missing", l.Missing)
 		l.printInventory(p)
+		l.printPrevious(p)
 	}
 }
 

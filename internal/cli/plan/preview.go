@@ -147,6 +147,9 @@ func previewSchedule(
 	if err := c.Get(ctx, client.ObjectKeyFromObject(object), &live); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
+	if moved := backups.OutOfReach(&live, object); moved != "" { // the rules no longer apply to these runs
+		return preview.Only(preview.Caution, moved), nil
+	}
 	expiring := backups.Expiring(live.Name, live.Status.Runs, jobs.Retention(&live), jobs.Retention(object), time.Now())
 	steps.Discard("the change lets the next backup prune more runs", expiring)
 	released := backups.Released(live.Status.Held, jobs.Retention(object))

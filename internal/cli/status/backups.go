@@ -32,9 +32,11 @@ type Schedule struct {
 	LastVerified v1alpha1.Run `json:"lastVerified,omitzero"`
 	// OldestCopy is the stream or bucket whose last verified copy is oldest.
 	OldestCopy v1alpha1.VerifiedCopy `json:"oldestCopy,omitzero"`
-	NextRun    *metav1.Time          `json:"nextRun,omitempty"`
-	Waits      common.Waits          `json:"waits,omitempty"`
-	Warnings   []string              `json:"warnings,omitempty"`
+	// OutOfReach is the newest run at the schedule's previous destination, if there is one.
+	OutOfReach v1alpha1.Run `json:"outOfReach,omitzero"`
+	NextRun    *metav1.Time `json:"nextRun,omitempty"`
+	Waits      common.Waits `json:"waits,omitempty"`
+	Warnings   []string     `json:"warnings,omitempty"`
 
 	outdated bool
 	// quiet is true if the cluster that was asked for already shows all that matters.
@@ -70,7 +72,9 @@ func (r *Report) AddBackups(ctx context.Context, s *kube.Session, all bool) erro
 			}
 		}
 		described := describeSchedule(&schedule)
-		described.quiet = !all && len(described.Waits)+len(described.Warnings) == 0 && !described.hasOlderCopy()
+		hasOnlyEarlierRuns := described.OutOfReach.Name != "" && described.LastVerified.Name == ""
+		described.quiet = !all && len(described.Waits)+len(described.Warnings) == 0 && !described.hasOlderCopy() &&
+			!hasOnlyEarlierRuns
 		r.Schedules = append(r.Schedules, described)
 	}
 
@@ -150,6 +154,7 @@ func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {
 		Namespace:    schedule.Namespace,
 		Name:         schedule.Name,
 		LastVerified: status.LastVerified,
+		OutOfReach:   status.Previous.NewestRun,
 		NextRun:      status.NextScheduleTime,
 		Waits:        status.Waits,
 	}
@@ -195,6 +200,10 @@ func (s *Schedule) print(p *view.Printer) {
 	if s.hasOlderCopy() {
 		c := s.OldestCopy
 		p.Field(view.Yellow, "Oldest copy", c.Kind+" "+backups.ItemName(c.Item)+": "+backups.Age(c.StartedAt))
+	}
+	if run := s.OutOfReach.Name; run != "" {
+		p.Field(view.Plain, "Earlier runs", fmt.Sprintf("The runs up to %s are at the previous destination, where a restore "+
+			"from this schedule does not look. To reach them, run: kubectl holdfast backups -n %s", run, s.Namespace))
 	}
 
 	p.Field(view.Plain, "Sources", msgfmt.Names(s.Sources))

@@ -16,6 +16,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/cli/backups"
+	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -30,6 +31,8 @@ type Backup struct {
 	StartedAt *metav1.Time `json:"startedAt,omitempty"`
 	// Covered counts the streams or buckets that have a verified copy. It is 0 if a schedule has too many to list.
 	Covered int `json:"covered,omitempty"`
+	// Total counts all streams or buckets of the cluster, as far as they are known.
+	Total int `json:"total,omitempty"`
 	// Problem says what has no copy.
 	Problem string `json:"problem,omitempty"`
 }
@@ -58,7 +61,33 @@ func (r *Report) setBackups(ctx context.Context, s *kube.Session, local []v1alph
 		if c.Backup == (Backup{}) && c.Verification != nil {
 			c.Backup.Problem = none
 		}
+		if c.Backup.Covered > 0 {
+			c.countItems(ctx, s, all.newest)
+		}
 	}
+}
+
+// countItems sets Backup.Total. For buckets, it queries Garage, whose operator does not report them.
+func (c *Cluster) countItems(ctx context.Context, s *kube.Session, newest []scheduledCopy) {
+	if c.itemKind() == task.Stream {
+		c.Backup.Total = c.StreamCount
+		return
+	}
+
+	isCopied := map[string]bool{}
+	for _, copied := range newest {
+		isCopied[copied.Name] = copied.StartedAt != nil
+	}
+	known := catalog.New(s)
+	defer known.Close()
+	buckets, err := backups.Buckets(ctx, known, client.ObjectKey{Namespace: c.Namespace, Name: c.Name})
+	uncovered := lists.Count(buckets, func(bucket backups.Bucket) bool {
+		return !slices.ContainsFunc(bucket.Names, func(name string) bool { return isCopied[name] })
+	})
+	if err == nil { // the copy of a bucket that was deleted must not stand in for another bucket
+		c.Backup.Covered = len(buckets) - uncovered
+	}
+	c.Backup.Total = c.Backup.Covered + uncovered
 }
 
 // itemKind returns what the backups of the cluster consist of.
@@ -180,8 +209,8 @@ func (c *Cluster) printBackup(p *view.Printer) {
 
 	age := "verified " + view.Age(b.StartedAt.Time) + " ago"
 	noun := strings.ToLower(string(c.itemKind()))
-	if b.Covered > 0 && b.Covered < c.StreamCount {
-		age += fmt.Sprintf(" for %d of %s", b.Covered, counted(c.StreamCount, noun))
+	if b.Covered < b.Total {
+		age += fmt.Sprintf(" for %d of %s", b.Covered, counted(b.Total, noun))
 	} else if b.Covered > 0 {
 		age += " for " + counted(b.Covered, noun)
 	}
