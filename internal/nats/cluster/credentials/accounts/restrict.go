@@ -210,6 +210,8 @@ func specOfPermission(permission jwt.Permission) *v1beta1.SubjectPermission {
 // because they grant nothing without an import.
 func restrictImports(applied *v1beta1.StaticAuth, wanted byName) {
 	previous := indexAccounts(applied)
+	wanted.ignoreUnknownImporters(previous, systemOf(applied))
+	wanted.ignoreUnknownImports(previous)
 	for i := range applied.Accounts {
 		account := &applied.Accounts[i]
 		account.Imports = lists.Filter(account.Imports, func(from v1beta1.StaticImport) bool {
@@ -229,6 +231,32 @@ func restrictImports(applied *v1beta1.StaticAuth, wanted byName) {
 			if !hasValidImports(applied) {
 				account.Imports = account.Imports[:len(account.Imports)-1]
 			}
+		}
+	}
+}
+
+// ignoreUnknownImporters clears each list of importers with an account that neither spec defines, because an invalid
+// value removes nothing.
+func (all byName) ignoreUnknownImporters(previous byName, system v1beta1.AccountName) {
+	isKnown := func(name v1beta1.AccountName) bool {
+		return all[name].Name != "" || previous[name].Name != "" || name == system
+	}
+	for _, account := range all {
+		for i, export := range account.Exports {
+			if !lists.All(export.Importers, isKnown) {
+				account.Exports[i].Importers = nil
+			}
+		}
+	}
+}
+
+// ignoreUnknownImports restores each list of imports with one that neither spec exports, for the same reason.
+func (all byName) ignoreUnknownImports(previous byName) {
+	for name, account := range all {
+		isKnown := func(from v1beta1.StaticImport) bool { return all.permits(name, from) || previous.permits(name, from) }
+		if !lists.All(account.Imports, isKnown) {
+			account.Imports = slices.Concat(previous[name].Imports, account.Imports)
+			all[name] = account
 		}
 	}
 }

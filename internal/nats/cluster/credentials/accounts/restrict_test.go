@@ -140,8 +140,17 @@ func TestRestriction(t *testing.T) {
 			blocked: with(`permissions: {allowResponses: true}`),
 			want:    with(`permissions: {allowResponses: true, publish: {deny: [">"]}, subscribe: {}}`),
 		},
-		"import removed": {applied: everything, blocked: shared(export("x.>"), ""), want: shared(export("x.>"), "")},
-		"export removed": {applied: everything, blocked: shared("", from("x.>")), want: shared(export("x.>"), "")},
+		"import removed":  {applied: everything, blocked: shared(export("x.>"), ""), want: shared(export("x.>"), "")},
+		"export removed":  {applied: everything, blocked: shared("", from("x.>")), want: shared(export("x.>"), "")},
+		"import mistyped": {applied: everything, blocked: shared(export("x.>"), from("z.>")), want: everything},
+		"importer mistyped": {
+			applied: everything,
+			blocked: shared(`{type: Stream, subject: "x.>", importers: [Bb]}`, from("x.>")),
+			want:    everything,
+		},
+		"import mistyped, export removed": {
+			applied: everything, blocked: shared("", from("z.>")), want: shared(export("x.>"), ""),
+		},
 		"import widened": {applied: everything, blocked: shared(export(">"), from(">")), want: everything},
 		"import narrowed": {
 			applied: everything, blocked: shared(export("x.1"), from("x.1")), want: shared(export("x.>"), from("x.1")),

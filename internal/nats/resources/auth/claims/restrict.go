@@ -51,6 +51,9 @@ func keepExports(previous jwt.Exports, wanted []*jwt.Export) (kept jwt.Exports) 
 	for _, export := range previous {
 		for _, next := range wanted {
 			subject, overlaps := wildcard.Intersect(export.Subject, next.Subject)
+			if next.Name == export.Name && !isSubject(next.Subject) { // an invalid value removes nothing
+				subject, overlaps = export.Subject, true
+			}
 			if !overlaps || next.Type != export.Type || !isSubject(subject) {
 				continue
 			}

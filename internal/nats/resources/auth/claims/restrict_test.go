@@ -89,3 +89,19 @@ func TestRestrictExportsAndConnections(t *testing.T) {
 		t.Errorf("leaf nodes = %d, want 1", got.Limits.LeafNodeConn)
 	}
 }
+
+func TestInvalidSubjectRemovesNoExport(t *testing.T) {
+	account := jwt.NewAccountClaims("A")
+	account.Exports = jwt.Exports{
+		{Name: "orders", Subject: "orders.>", Type: jwt.Stream}, {Name: "removed", Subject: "removed", Type: jwt.Stream},
+	}
+	for _, subject := range []string{"orders..>", "orders. >", "orders."} {
+		spec := v1beta1.NatsAccountSpec{Exports: []v1beta1.Export{{Name: "orders", Subject: subject}}}
+
+		got := Restrict(account, spec, false /* denyRoles */)
+
+		if diff := cmp.Diff(account.Exports[:1], got.Exports); diff != "" {
+			t.Errorf("exports with the subject %q: (-want +got)\n%s", subject, diff)
+		}
+	}
+}
