@@ -200,8 +200,11 @@ func (c *Cluster) setGarageService(cluster *v1beta2.GarageCluster) {
 	}
 
 	c.service = clientsWork
-	if condition(cluster.Status.Conditions, v1beta2.ConditionS3Exposed).Reason == v1beta2.ReasonExposureFailed {
+	switch condition(cluster.Status.Conditions, v1beta2.ConditionS3Exposed).Reason {
+	case v1beta2.ReasonExposureFailed:
 		c.service = "spec.s3Exposure is not applied, so its clients may not connect"
+	case v1beta2.ReasonRouteNotAccepted:
+		c.service = "the route of spec.s3Exposure is not served, so its clients may not connect"
 	}
 
 	replicated := condition(cluster.Status.Conditions, v1beta2.ConditionFullyReplicated)

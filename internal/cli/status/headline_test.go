@@ -375,3 +375,17 @@ func TestHeadlineNamesWhoIsShutOut(t *testing.T) {
 		})
 	}
 }
+
+func TestHeadlineNamesARouteThatIsNotServed(t *testing.T) {
+	for _, reason := range []string{v1beta2.ReasonExposureFailed, v1beta2.ReasonRouteNotAccepted} {
+		objects := garageIn(nil, up, up, up)
+		for _, object := range objects {
+			if cluster, isCluster := object.(*v1beta2.GarageCluster); isCluster {
+				cluster.Status.Conditions = append(cluster.Status.Conditions,
+					conditionOf(v1beta2.ConditionS3Exposed, metav1.ConditionFalse, reason))
+			}
+		}
+
+		expectStatus(t, "garage", objects, "so its clients may not connect", "!clients can")
+	}
+}

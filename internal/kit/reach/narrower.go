@@ -103,12 +103,12 @@ func narrow[T any, P interface {
 		}
 	}
 	isOwn := live.GetUID() == "" || metav1.IsControlledBy(live, n.Owner)
-	if next == nil || !isOwn || live.GetDeletionTimestamp() != nil {
+	if !isOwn || live.GetDeletionTimestamp() != nil {
 		return
 	}
 
 	name := kind + " " + live.GetName()
-	if !n.DryRun {
+	if next != nil && !n.DryRun {
 		changed, err := n.Applier.Apply(ctx, n.Owner, next)
 		if err != nil {
 			n.fail(kind, live, err)

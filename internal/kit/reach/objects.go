@@ -52,6 +52,7 @@ func Service(running corev1.ServiceSpec, wanted Exposure) (both corev1.ServiceSp
 		PublishNotReadyAddresses: running.PublishNotReadyAddresses,
 		IPFamilies:               running.IPFamilies, IPFamilyPolicy: running.IPFamilyPolicy,
 	}
+	wantsClients := !wanted.IsRemoved && !slices.Equal(wanted.Ranges, []string{Nobody})
 	if wanted.IsRemoved {
 		both.Selector = labels.Merge(both.Selector, labels.Set{labelClosed: "true"})
 		loss.Removed = append(loss.Removed, "all clients")
@@ -83,7 +84,7 @@ func Service(running corev1.ServiceSpec, wanted Exposure) (both corev1.ServiceSp
 		both.LoadBalancerClass = running.LoadBalancerClass
 		both.LoadBalancerIP = running.LoadBalancerIP
 		loss.Removed = append(loss.Removed, lost...)
-		if len(lost) > 0 && slices.Equal(ranges, []string{Nobody}) {
+		if wantsClients && slices.Equal(ranges, []string{Nobody}) {
 			loss.ShutOut = []string{"admits no client of its load balancer"}
 		}
 	}

@@ -187,3 +187,18 @@ func TestInvalidPeerRemovesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestServiceThatIsClosedAlreadyIsReported(t *testing.T) {
+	closed := &corev1.Service{Spec: corev1.ServiceSpec{
+		Type: corev1.ServiceTypeLoadBalancer, LoadBalancerSourceRanges: []string{Nobody},
+	}}
+	for wanted, want := range map[string]int{"203.0.113.5": 1, "": 1, Nobody: 0} {
+		narrower := &Narrower{}
+
+		narrower.Service(t.Context(), closed, Exposure{Type: closed.Spec.Type, Ranges: strings.Fields(wanted)})
+
+		if got := narrower.Changes.ShutOut; len(got) != want {
+			t.Errorf("with the ranges %q: ShutOut = %q, want %d entries", wanted, got, want)
+		}
+	}
+}
