@@ -96,14 +96,14 @@ func covers(name, host string) bool {
 	return strings.EqualFold(name, host) || strings.EqualFold(name, "*."+domain)
 }
 
-// compare returns a Caution for each address that stops working or changes, and the clients that lose or gain access.
+// compare returns the addresses that stop working or change, and the clients that lose or gain access.
 func compare(before, after []address) (steps preview.Steps) {
 	for _, old := range before {
 		kept, isKept := lists.Lookup(after, old.isServedBy)
 		if !isKept {
-			action := preview.Caution
-			if strings.HasPrefix(old.host, bucketScheme) { // a team's CI must notice that
-				action = preview.Lose
+			action := preview.Lose         // a CI job must notice that
+			if old.listener == anyMember { // every scale-down ends such a name, and clients use the other members
+				action = preview.Caution
 			}
 			steps.Add(action, describeEnd(old, before, after), old.String())
 			continue
@@ -130,7 +130,7 @@ func compare(before, after []address) (steps preview.Steps) {
 // isPublishedBy reports whether the other address makes the same listener reachable from outside in the same way.
 func (a address) isPublishedBy(other address) bool {
 	needsBalancer := a.balancer != "" && other.balancer == ""
-	return other.isExternal && other.listener == a.listener && !needsBalancer
+	return other.isExternal && other.listener == a.listener && other.via == a.via && !needsBalancer
 }
 
 // admitsBeyond returns the clients that the address admits and the other does not, for each filter that differs.

@@ -340,3 +340,21 @@ func TestPreviewNamesTheUsersOwnRoutes(t *testing.T) {
 		t.Errorf("steps after that for the address (-want +got):\n%s", diff)
 	}
 }
+
+func TestEditedRouteNeedsALook(t *testing.T) {
+	route := func(host, parents string) client.Object {
+		return decode(t, &v1beta2.GarageCluster{}, "g",
+			"spec: {storage: {replicas: 3}, s3Exposure: {hostnames: ["+host+"], gateway: {parentRefs: ["+parents+"]}}}")
+	}
+	live := fake.NewClientBuilder().WithScheme(kube.Scheme).Build()
+	for want, after := range map[preview.Action]client.Object{
+		preview.Lose: route("s3.tset", "{name: inner}"),
+		preview.Gain: route("s3.test", "{name: inner}, {name: public}"),
+	} {
+		edit := Edit{Live: live, Before: route("s3.test", "{name: inner}"), After: after}
+
+		if steps := must.Get(edit.Preview(t.Context())); len(steps) != 1 || !steps.Has(want) {
+			t.Errorf("steps = %v, want only %s", steps, want)
+		}
+	}
+}

@@ -249,7 +249,7 @@ func TestPlanNamesTheAddressesThatStopWorking(t *testing.T) {
 
 	f.plan(internal, "None")
 	f.expect("plan -f "+f.file(public), 0,
-		"Caution garage"+domain+":3903: will stop working; use garage-headless"+domain+":3903")
+		"Lose garage"+domain+":3903: will stop working; use garage-headless"+domain+":3903")
 
 	f.Must(f.apply(public))
 	f.Eventually(ports).WithArguments("garage").ShouldNot(haveAdminPort)
