@@ -85,6 +85,9 @@ func (r *restore) describeUntil() string {
 	if !slices.ContainsFunc(r.Status.Runs, isLater) {
 		return " No backup is newer than " + moment + ", so the messages since the last backup are missing."
 	}
+	if restoresOnlyObjects(r.object.Spec) {
+		return " Each has the last content from before " + moment + " that a backup has."
+	}
 	return " Streams also have their messages up to " + moment + ", except those that were both published and " +
 		"removed between two backups. Messages that were deleted or acknowledged after that run are back."
 }

@@ -119,6 +119,7 @@ func (a *archive) open() io.Reader { return io.NewSectionReader(a.file, 0, toEnd
 
 // each visits the entries of an archive in the current format. They are checked only when each returns.
 func (a *archive) each(ctx context.Context, visit visitor) error {
+	visit = raisingAckFloors(visit)
 	if a.entries != nil {
 		return a.entries(ctx, visit)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nats-io/jsm.go/api"
 	"github.com/nats-io/jsm.go/backup"
+	"github.com/nats-io/nats-server/v2/server"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
@@ -222,4 +223,39 @@ func writeHead(encoder *backup.Encoder, entry *backup.State, consumers map[strin
 		}
 	}
 	return nil
+}
+
+// raisingAckFloors returns a visitor that moves each consumer past the messages before the stream's first one, which a
+// limit or a purge has removed. A server silently ignores the state of an unreplicated consumer with a lower ack floor,
+// and would deliver its acknowledged messages again.
+func raisingAckFloors(visit visitor) visitor {
+	var floor uint64
+	return func(entry backup.Item) error {
+		switch entry := entry.(type) {
+		case *backup.State:
+			floor = max(entry.State.FirstSeq, 1) - 1
+		case *backup.Consumer:
+			if err := raiseAckFloor(entry, floor); err != nil {
+				return err
+			}
+		}
+		return visit(entry)
+	}
+}
+
+func raiseAckFloor(entry *backup.Consumer, floor uint64) (err error) {
+	var consumer archivedConsumer
+	if err := json.Unmarshal(entry.Data, &consumer); err != nil {
+		return err
+	}
+	state := consumer.State
+	if state.AckFloor.Stream >= floor {
+		return nil
+	}
+
+	state.AckFloor.Stream = floor
+	state.Delivered.Stream = max(state.Delivered.Stream, floor)
+	maps.DeleteFunc(state.Pending, func(sequence uint64, _ *server.Pending) bool { return sequence <= floor })
+	entry.Data, err = editJSON(entry.Data, func(archived object) { archived["state"] = state })
+	return err
 }

@@ -131,3 +131,20 @@ func TestConsumersThatComeAndGoLeaveABackupComplete(t *testing.T) {
 	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
 	expectEqual(t, "messages", s.expectVerifiedBackup(t, 1).Items[0].Entries, 5)
 }
+
+func TestConsumerBehindTheStreamsLimitIsRestored(t *testing.T) {
+	t.Parallel()
+	accounts := startNATS(t, "", 1)
+	source := accounts[0]
+	stream := source.fill(jetstream.StreamConfig{Name: "A", MaxMsgs: 5}, 5)
+	consumer := must.Get(stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: "slow"}))
+	must.Do(must.Get(consumer.Next()).DoubleAck(t.Context()))
+	source.add("A", 5)
+	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	s.expectVerifiedBackup(t, 1)
+
+	expectSuccess(t, s.restoreStreams(1, accounts[1], "A"))
+
+	expectEqual(t, "stream", accounts[1].contentsOf("A"), source.contentsOf("A"))
+	expectEqual(t, "the consumer's next message", nextSequence(t, accounts[1], "A", "slow"), 6)
+}

@@ -187,7 +187,7 @@ func expectLockedBackups(t *testing.T, service *garage) {
 	expectEqual(t, "locked", copies(pruned.Held), []string{"source@3", "source@4", "ORDERS@3", "ORDERS@4"})
 
 	inherited := slices.DeleteFunc(backups.keys(), func(key string) bool { return !strings.HasPrefix(key, first) })
-	expectEqual(t, "inherited files", len(inherited), 4)
+	expectEqual(t, "inherited files", len(inherited), 5)
 
 	for _, key := range inherited {
 		lock := must.Get(
