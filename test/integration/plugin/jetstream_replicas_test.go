@@ -4,8 +4,11 @@ package plugin
 
 import (
 	"fmt"
+	"net"
+	"strings"
 	"testing"
 
+	"github.com/nats-io/nats.go"
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
@@ -34,4 +37,43 @@ func TestPlanShowsTheDefaultReplicasAndTheWaitForAReplica(t *testing.T) {
 	raise := "plan -f " + f.file(stream("24h"))
 	f.Eventually(func() string { return f.run(raise).stdout }).
 		Should(gomega.MatchRegexp(`(?s)Wait.*down or behind on .*older\s+than\s+20s.*Update`))
+}
+
+// firstServer dials the first server of the NatsCluster, in place of its Service.
+type firstServer struct{ *fixture }
+
+func (f firstServer) Dial(network, _ string) (net.Conn, error) {
+	return (&net.Dialer{}).DialContext(f.Context(), network, f.kubelet.Addr("demo-0-0")+":4222")
+}
+
+func TestDefaultReplicasFollowAThirdServerAsPlanned(t *testing.T) {
+	tier.Exhaustive(t)
+	f := newFixture(t)
+	twoServers := f.startNATS(2, "")
+	program := natsenv.NewJetStream(&f.Fixture, "--resync-period=2s")
+	program.JetStream.Dialer = func(string) nats.CustomDialer { return firstServer{f} }
+	natsenv.Run(&f.Fixture, program, f.Namespace)
+	f.Create("NatsConnection", "demo", `servers: ["nats://demo:4222"]`)
+	for name, spec := range map[string]string{"omitted": "", "chosen": "replicas: 1"} {
+		f.Create("NatsStream", name, "connectionRef: {name: demo}", spec)
+		f.Await("NatsStream", name, "Ready", "Synced")
+		f.ok(f.jetStream().Publish(f.Context(), name, make([]byte, 10<<10)))
+	}
+
+	threeServers := strings.Replace(twoServers, "replicas: 2", "replicas: 3", 1)
+	planned := f.expect("plan -f "+f.file(threeServers), 0,
+		"stream omitted of NatsStream "+f.Namespace+"/omitted goes from 1 to the default of 3 replicas, which adds 20.1 KiB")
+	f.Expect(planned.stdout).NotTo(gomega.ContainSubstring("chosen"))
+	f.Must(f.apply(threeServers))
+
+	js := f.jetStream()
+	replicasOf := func(name string) (int, error) {
+		stream, err := js.Stream(f.Context(), name)
+		if err != nil {
+			return 0, err
+		}
+		return 1 + len(stream.CachedInfo().Cluster.Replicas), nil
+	}
+	f.Eventually(replicasOf).WithArguments("omitted").Should(gomega.Equal(3))
+	f.Expect(replicasOf("chosen")).To(gomega.Equal(1))
 }
