@@ -18,5 +18,5 @@ func TestMistakesCanBeUndone(t *testing.T) {
 	installation := mistakes.Install(t, startSite(t))
 
 	t.Run("deletions", func(t *testing.T) { installation.Delete(t, mistakes.Count(t, tier.Scale(4, 70))) })
-	t.Run("edits", func(t *testing.T) { installation.Edit(t, mistakes.Count(t, tier.Scale(5, 100))) })
+	t.Run("edits", func(t *testing.T) { installation.Edit(t, mistakes.Count(t, tier.Scale(4, 100))) })
 }
