@@ -82,10 +82,7 @@ func (s *syncer) checkAccess(ctx context.Context, name client.ObjectKey, declare
 // Otherwise both could be Ready while an upload gets status 403, which clients do not retry. isNew reports whether the
 // keys learn of the bucket only from this reconcile.
 func (s *syncer) awaitKeys(ctx context.Context, isNew bool) error {
-	ready := ptr.Deref(meta.FindStatusCondition(s.bucket.Status.Conditions, v1beta1.ConditionReady), metav1.Condition{})
-	wasReady := ready.Status == metav1.ConditionTrue && ready.ObservedGeneration == s.bucket.Generation
-	hasWaited := ready.Reason == v1beta1.ReasonKeyNotReady && s.Clock.Since(ready.LastTransitionTime.Time) > keyPatience
-	if wasReady || hasWaited {
+	if !mayAwaitKeys(s.bucket, s.Clock.Now()) {
 		return nil
 	}
 
@@ -126,6 +123,18 @@ func (s *syncer) awaitKeys(ctx context.Context, isNew bool) error {
 		}
 	}
 	return nil
+}
+
+// mayAwaitKeys reports whether the bucket's spec has not been Ready yet, and keyPatience has not run out. The time in
+// which a new bucket has waited for its cluster does not count, although the Ready condition includes it.
+func mayAwaitKeys(bucket *v1beta1.GarageBucket, now time.Time) bool {
+	ready := ptr.Deref(meta.FindStatusCondition(bucket.Status.Conditions, v1beta1.ConditionReady), metav1.Condition{})
+	if ready.Reason != v1beta1.ReasonKeyNotReady {
+		return ready.Status != metav1.ConditionTrue || ready.ObservedGeneration != bucket.Generation
+	}
+
+	created := ptr.Deref(bucket.Status.CreatedAt, metav1.Time{})
+	return min(now.Sub(ready.LastTransitionTime.Time), now.Sub(created.Time)) <= keyPatience
 }
 
 // willSync reports whether a key belongs to the bucket's cluster, and has no problem of its own.
