@@ -160,7 +160,7 @@ func (r *reconciliation) checkPodExtras(ctx context.Context) outcome.Outcome {
 
 func (r *reconciliation) renderSpec(context.Context) outcome.Outcome {
 	defaults := workload.Defaults{Pods: r.podDefaults, GarageImage: r.defaultImage, OwnImage: r.env.OperatorImage}
-	plan, desired, out := workload.Render(r.snap, r.secrets, r.retained, defaults)
+	plan, desired, out := workload.Render(r.snap, r.secrets, r.retained, defaults, r.env.Clock.Now())
 	r.desired = desired
 	r.snap.Plan = plan
 	r.snap.Rendered = desired.Rendered

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -36,6 +37,9 @@ const (
 	evictableVolumes = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
 )
 
+// pullPatience covers four attempts of the kubelet. On a new Kubernetes Node, the first one often meets a rate limit.
+const pullPatience = 2 * time.Minute
+
 // launcherRoom is the limit of ephemeral storage below which the copy of the binary could get the Pod evicted.
 var launcherRoom = resource.MustParse("256Mi")
 
@@ -47,6 +51,8 @@ type Deployed struct {
 	Pool string
 	// Pod is nil if the node has none.
 	Pod *corev1.Pod
+	// Unchanged is the time since a condition of the Pod has last changed.
+	Unchanged time.Duration
 	// Restarts is true if the operator is about to replace the Pod although it is up to date.
 	Restarts bool
 }
@@ -59,15 +65,29 @@ func (d Deployed) isRestartDue() bool {
 	return d.Restarts || d.Template[restartedAt] != d.Pod.Annotations[restartedAt]
 }
 
+// install returns the status of the launcher's init container, or the zero value.
+func (d Deployed) install() corev1.ContainerStatus {
+	return lists.FirstOrZero(deref(d.Pod).Status.InitContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.Name == launcherName
+	})
+}
+
+// runsLauncher reports whether the Pod is ready, and was started by that image.
+func (d Deployed) runsLauncher(image string) bool {
+	return d.Pod != nil && pods.Ready(d.Pod) && d.Pod.Annotations[AnnotationLauncher] == image
+}
+
 // failedLauncher returns the image of a launcher that keeps the Pod from starting, or "".
 func (d Deployed) failedLauncher() string {
 	if d.Pod == nil || pods.Ready(d.Pod) {
 		return ""
 	}
 
-	install := lists.FirstOrZero(d.Pod.Status.InitContainerStatuses, func(c corev1.ContainerStatus) bool {
-		return c.Name == launcherName
-	})
+	install := d.install()
+	if pods.AwaitsImage(install) && d.Unchanged < pullPatience {
+		return ""
+	}
+
 	garage := deref(pods.Container(d.Pod, ContainerGarage))
 	// The runtime names the file that it cannot execute, as on a noexec file system.
 	runtimeErrors := deref(garage.State.Waiting).Message + deref(garage.LastTerminationState.Terminated).Message
@@ -86,7 +106,8 @@ func launchOf(annotations map[string]string) launch {
 
 // chooseLaunch returns how the members of one workload start. The launcher is not part of the revision: a workload
 // keeps the one that it has until its Pod is replaced for another reason. A launcher that does not run is left out
-// until the image, the registry or the revision changes, or the user requests a restart.
+// until the revision changes or the user requests a restart. One Kubernetes Node that cannot pull the current image is
+// no reason to restart a pool whose other members run it.
 func (p *Plan) chooseLaunch(out *Node, members []Deployed) launch {
 	first := deref(lists.Find(members, func(d Deployed) bool { return d.Template != nil }))
 	attempt := digest.Of([]any{
@@ -94,7 +115,11 @@ func (p *Plan) chooseLaunch(out *Node, members []Deployed) launch {
 	})[:hashLength]
 
 	fails := func(d Deployed) bool { return d.failedLauncher() != "" }
-	failsWithCurrent := func(d Deployed) bool { return fails(d) && d.failedLauncher() == p.operatorImage }
+	isAvailable := slices.ContainsFunc(members, func(d Deployed) bool { return d.runsLauncher(p.operatorImage) })
+	failsWithCurrent := func(d Deployed) bool {
+		isFaultOfNode := isAvailable && pods.AwaitsImage(d.install())
+		return fails(d) && d.failedLauncher() == p.operatorImage && !isFaultOfNode
+	}
 	switch {
 	case slices.ContainsFunc(members, failsWithCurrent) || launchOf(first.Template).failed == attempt:
 		return launch{failed: attempt}

@@ -3,6 +3,7 @@ package render_test
 import (
 	"maps"
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
@@ -33,7 +34,13 @@ func renderOver(t *testing.T, in render.Input, deployed render.Deployed) render.
 
 func requestRestart(d *render.Deployed) { d.Template["kubectl.kubernetes.io/restartedAt"] = "now" }
 
+func failPullOnce(d *render.Deployed) {
+	failPull(d)
+	d.Unchanged = time.Second
+}
+
 func failPull(d *render.Deployed) {
+	d.Unchanged = time.Hour
 	d.Pod.Status.InitContainerStatuses = []corev1.ContainerStatus{{
 		Name:  "garage-operator-launcher",
 		State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}},
@@ -80,6 +87,7 @@ func TestLauncherChangesOnlyWithARestartOrAFailure(t *testing.T) {
 		"S3 port closed":           {runs: "", change: func(d *render.Deployed) { d.Restarts = true }, want: current},
 		"old image is gone":        {runs: "operator:1", change: failPull, want: current},
 		"cannot be pulled":         {runs: current, change: failPull, want: ""},
+		"first pull failed":        {runs: current, change: failPullOnce, want: current},
 		"cannot be executed":       {runs: current, change: cannotExecute, want: ""},
 		"spec edited": {
 			runs: "",
@@ -114,6 +122,32 @@ func TestFailedLauncherIsTriedAgainOnRequest(t *testing.T) {
 
 	requestRestart(&direct)
 	g.Expect(pod(renderOver(t, in, direct)).InitContainers).To(gomega.HaveLen(1))
+}
+
+func TestOneNodeThatCannotPullTheLauncherDoesNotRestartItsPool(t *testing.T) {
+	g := gomega.NewWithT(t)
+	in := withStorage(t, `{nodeLocalPools: [{name: local, capacity: 1Gi, selector: {matchLabels: {pool: local}},
+  metadata: {hostPath: /m}, data: {hostPath: /d}}]}`)
+	in.OperatorImage = "operator:1"
+	in.Pools = in.Cluster.Spec.Storage.NodeLocalPools
+	rendered := func() *corev1.PodTemplateSpec {
+		pool, _ := plan(t, in).Pool("local")
+		return &pool.DaemonSet.Spec.Template
+	}
+	before := rendered()
+	member := func() render.Deployed {
+		return render.Deployed{Template: before.Annotations, Pool: "local", Pod: &corev1.Pod{ObjectMeta: before.ObjectMeta}}
+	}
+	running := member()
+	running.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	failing := member()
+	failPull(&failing)
+
+	in.Deployed = map[string]render.Deployed{"a": running, "b": failing}
+	g.Expect(rendered()).To(gomega.Equal(before))
+
+	delete(in.Deployed, "a")
+	g.Expect(rendered().Spec.InitContainers).To(gomega.BeEmpty())
 }
 
 func TestLauncherDoesNotExceedALimitOfEphemeralStorage(t *testing.T) {

@@ -1,13 +1,17 @@
 package workload
 
 import (
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // setLauncher gives the input what it needs to choose each workload's launcher.
-func setLauncher(in *render.Input, snap observe.Snapshot, operatorImage string) {
+func setLauncher(in *render.Input, snap observe.Snapshot, operatorImage string, now time.Time) {
 	in.OperatorImage = operatorImage
 	in.Deployed = map[string]render.Deployed{}
 	for _, node := range snap.Nodes {
@@ -15,12 +19,27 @@ func setLauncher(in *render.Input, snap observe.Snapshot, operatorImage string) 
 			continue
 		}
 		in.Deployed[node.Name()] = render.Deployed{
-			Template: node.Workload.Template().Annotations,
-			Pool:     node.GarageNode.Spec.NodeLocalPoolName,
-			Pod:      node.Pod,
-			Restarts: node.NeedsRestart() && !node.GarageNode.InPool(), // a new template would restart the whole pool
+			Template:  node.Workload.Template().Annotations,
+			Pool:      node.GarageNode.Spec.NodeLocalPoolName,
+			Pod:       node.Pod,
+			Unchanged: now.Sub(lastTransition(node.Pod)),
+			Restarts:  node.NeedsRestart() && !node.GarageNode.InPool(), // a new template would restart the whole pool
 		}
 	}
+}
+
+// lastTransition returns when a condition of the Pod, which may be nil, has last changed. For a Pod that waits for its
+// first image, that is when its volumes were mounted.
+func lastTransition(pod *corev1.Pod) (last time.Time) {
+	if pod == nil {
+		return last
+	}
+	for _, condition := range pod.Status.Conditions {
+		if condition.LastTransitionTime.After(last) {
+			last = condition.LastTransitionTime.Time
+		}
+	}
+	return last
 }
 
 // LauncherWarnings names the nodes that run without the launcher because it has failed.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -124,7 +125,7 @@ type Defaults struct {
 // Render builds the desired objects. It blocks the reconcile if the spec is unsupported or would lose retained
 // data. The plan is returned even then, provided that the cluster-wide settings are valid.
 func Render(
-	snap observe.Snapshot, secrets credentials.Plan, retained Retained, operator Defaults,
+	snap observe.Snapshot, secrets credentials.Plan, retained Retained, operator Defaults, now time.Time,
 ) (*render.Plan, Objects, outcome.Outcome) {
 	in := render.Input{
 		Cluster:      snap.Cluster,
@@ -135,7 +136,7 @@ func Render(
 		Admin:        render.SecretKey{Name: secrets.Static, Key: render.KeyAdminToken},
 	}
 	setPodDefaults(&in, snap, operator.Pods)
-	setLauncher(&in, snap, operator.OwnImage)
+	setLauncher(&in, snap, operator.OwnImage, now)
 	if secrets.Metrics {
 		in.Metrics = render.SecretKey{Name: secrets.Static, Key: render.KeyMetricsToken}
 	}
