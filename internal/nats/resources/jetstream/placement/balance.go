@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // minGap is the smallest difference in load that a move reduces.
@@ -60,7 +61,8 @@ func Plan(in Balance, limit int) []v1beta1.Move {
 		exhaust(nextReplicaMove)
 	}
 	if in.Leaders {
-		exhaust(nextLeaderMove)
+		exhaust(nextStreamLeaderMove)
+		exhaust(nextConsumerLeaderMove)
 	}
 	return moves
 }
@@ -178,10 +180,22 @@ func (g *Group) staysSpread(from string, to Server, servers map[string]Server) b
 // A hop is a pair of servers between which a leader can move.
 type hop struct{ from, to string }
 
-// nextLeaderMove returns the move across the largest gap, or else the start of the shortest chain of moves.
-func nextLeaderMove(servers []Server, groups []*Group) v1beta1.Move {
+// nextStreamLeaderMove evens out the leaders of streams. They take all writes, so consumers cannot make up for them.
+func nextStreamLeaderMove(servers []Server, groups []*Group) v1beta1.Move {
+	streams := slices.DeleteFunc(slices.Clone(groups), (*Group).IsConsumer)
+	return nextLeaderMove(servers, streams, streams)
+}
+
+// nextConsumerLeaderMove evens out the total of all leaders, and leaves those of streams where they are.
+func nextConsumerLeaderMove(servers []Server, groups []*Group) v1beta1.Move {
+	return nextLeaderMove(servers, groups, lists.Filter(groups, (*Group).IsConsumer))
+}
+
+// nextLeaderMove returns the move across the largest gap, or else the start of the shortest chain of moves. It counts
+// the leaders of groups, and moves one of the candidates.
+func nextLeaderMove(servers []Server, groups, candidates []*Group) v1beta1.Move {
 	load, _ := Count(groups)
-	targets := leaderTargets(servers, groups)
+	targets := leaderTargets(servers, candidates)
 	best := hop{}
 	bestGap := int32(minGap - 1)
 
@@ -200,7 +214,7 @@ func nextLeaderMove(servers []Server, groups []*Group) v1beta1.Move {
 	if best == (hop{}) {
 		return v1beta1.Move{}
 	}
-	return chooseGroup(groups, best).move(v1beta1.MoveLeader, best.from, best.to)
+	return chooseGroup(groups, candidates, best).move(v1beta1.MoveLeader, best.from, best.to)
 }
 
 // leaderTargets returns, for each server, the servers that can receive one of its leaders.
@@ -261,32 +275,20 @@ func startOfChain(servers []Server, targets map[string][]string, load Load) hop 
 }
 
 // chooseGroup prefers the group whose pool gains most from the hop, so that a NatsBalancer has no reason to undo it.
-// Within a pool, it evens out stream leaders and consumer leaders separately.
-func chooseGroup(groups []*Group, h hop) *Group {
-	type class struct {
-		pool     string
-		isStream bool
-	}
-
-	classOf := func(g *Group) class { return class{pool: g.Pool, isStream: !g.IsConsumer()} }
+func chooseGroup(groups, candidates []*Group, h hop) *Group {
 	poolGap := map[string]int{}
-	classGap := map[class]int{}
-	var candidates []*Group
 	for _, g := range groups {
 		switch g.Leader {
 		case h.to:
 			poolGap[g.Pool]--
-			classGap[classOf(g)]--
 		case h.from:
 			poolGap[g.Pool]++
-			classGap[classOf(g)]++
-			if !g.FixedLeader && slices.Contains(g.Members, h.to) {
-				candidates = append(candidates, g)
-			}
 		}
 	}
 
-	return slices.MaxFunc(candidates, func(a, b *Group) int {
-		return cmp.Or(poolGap[a.Pool]-poolGap[b.Pool], classGap[classOf(a)]-classGap[classOf(b)])
-	})
+	canHop := func(g *Group) bool { return g.Leader == h.from && !g.FixedLeader && slices.Contains(g.Members, h.to) }
+	return slices.MaxFunc(
+		lists.Filter(candidates, canHop),
+		func(a, b *Group) int { return poolGap[a.Pool] - poolGap[b.Pool] },
+	)
 }

@@ -70,6 +70,15 @@ func TestLeaderMoves(t *testing.T) {
 	}
 }
 
+func TestConsumersDoNotMakeUpForStreamLeaders(t *testing.T) {
+	in := cluster("ab", "ab", "ab", "ba", "ba")
+	in.Leaders = true
+	in.Groups[2].Consumer = "worker"
+	in.Groups[3].Consumer = "worker"
+
+	expectPlan(t, "even total", in, "0:ab 2:ba")
+}
+
 func TestPlacementMovesNeedAnEligibleServer(t *testing.T) {
 	zone := func(tags ...string) func(*Group, *Server) {
 		return func(_ *Group, s *Server) {
