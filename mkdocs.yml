@@ -48,7 +48,7 @@ markdown_extensions:
           format: !!python/name:pymdownx.superfences.fence_code_format
 
 nav:
-  - Core manual:
+  - Get started:
       - Overview: README.md
       - Start here:
           - getting-started.md
@@ -56,28 +56,18 @@ nav:
           - concepts/nats.md
           - how-to/kubectl-plugin.md
           - how-to/plan-in-ci.md
-      - Ten ordinary tasks:
-          - Install from a clone: install.md
-          - Give an application a bucket and a key: how-to/garage-clients.md
-          - Give an application a NATS login and a stream: how-to/nats-clients.md
-          - Grow from one NATS server to three: how-to/nats-scale.md
-          - Grow from one Garage node to three: how-to/garage-replication-factor.md
-          - Expand a full volume: how-to/expand-volumes.md
-          - Replace a dead disk: how-to/replace-disk.md
-          - Reboot or upgrade every Node: how-to/node-maintenance.md
-          - Replace the disk of a Ceph OSD: how-to/rook-replace-osd.md
-          - Recover everything from backups: how-to/disaster-recovery.md
       - Run it in production:
-          - how-to/garage-node-local-pools.md
-          - how-to/backups.md
-          - how-to/backup-restore.md
+          - Install: install.md
           - production-checklist.md
+          - how-to/sizing.md
           - failures.md
-          - how-to/lost-node.md
   - Garage:
       - Common tasks:
+          - Give an application a bucket and a key: how-to/garage-clients.md
           - how-to/garage-buckets.md
           - how-to/garage-ingress.md
+          - how-to/garage-node-local-pools.md
+          - Grow from one Garage node to three: how-to/garage-replication-factor.md
           - how-to/garage-scale.md
           - how-to/garage-upgrade.md
       - Fix a problem:
@@ -86,18 +76,18 @@ nav:
       - More tasks:
           - how-to/garage-keys.md
           - how-to/garage-configuration.md
-          - how-to/garage-tenants.md
           - how-to/garage-federation.md
       - Migrate:
           - how-to/garage-takeover.md
-          - how-to/garage-existing-volumes.md
           - how-to/migrate-from-minio.md
           - how-to/garage-adopt.md
   - NATS:
       - Common tasks:
+          - Give an application a NATS login and a stream: how-to/nats-clients.md
           - how-to/jetstream.md
           - how-to/nats-auth.md
           - how-to/nats-tls.md
+          - Add or remove NATS servers: how-to/nats-scale.md
           - how-to/nats-upgrade.md
       - Fix a problem:
           - troubleshooting/nats.md
@@ -111,22 +101,26 @@ nav:
           - how-to/nats-keys.md
           - how-to/jetstream-balancing.md
           - how-to/nats-supercluster.md
-          - how-to/nats-delete.md
       - Migrate:
           - how-to/migrate-from-nats-helm.md
           - how-to/jetstream-adopt.md
   - Rook:
+      - Replace the disk of a Ceph OSD: how-to/rook-replace-osd.md
       - how-to/rook-degraded.md
       - troubleshooting/rook.md
   - Operations:
       - Common tasks:
-          - how-to/sizing.md
           - how-to/monitoring.md
+          - Expand a full volume: how-to/expand-volumes.md
+          - Reboot or upgrade every Node: how-to/node-maintenance.md
           - how-to/restart.md
           - how-to/delete.md
           - how-to/teams.md
+          - how-to/rotate-credentials.md
       - Fix a problem:
           - runbooks.md
+          - Replace a dead disk: how-to/replace-disk.md
+          - how-to/lost-node.md
           - how-to/power-cuts.md
           - help.md
       - More tasks:
@@ -135,6 +129,9 @@ nav:
           - how-to/configure-operators.md
           - how-to/platforms.md
   - Backups:
+      - how-to/backups.md
+      - how-to/backup-restore.md
+      - Recover everything from backups: how-to/disaster-recovery.md
       - how-to/restore-volumes.md
       - troubleshooting/backup.md
   - Reference:

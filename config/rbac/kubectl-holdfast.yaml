@@ -1,4 +1,5 @@
-# Permissions for every command of kubectl holdfast. docs/reference/kubectl-holdfast.md lists them by command.
+# Permissions for the commands of kubectl holdfast. The commands recover and takeover need more.
+# docs/reference/kubectl-holdfast.md lists the permissions by command.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

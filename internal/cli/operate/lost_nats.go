@@ -49,8 +49,8 @@ func (r *Request) replaceLostServer(
 		r.Done = r.serverReplaced(server.Name)
 		return r.setAnnotationPatch(cluster, fieldsOf(removal.LostRequest(cluster, server))), nil
 	case !slices.Contains(gone, server.Name):
-		return nil, fmt.Errorf(`%w: %s; if the disk is lost, follow "Replace a volume by hand" in the NATS replacement `+
-			"guide", ErrRefused, why)
+		return nil, fmt.Errorf(`%w: %s; if the disk is lost, follow "Replace a volume by hand" in the lost Node guide`,
+			ErrRefused, why)
 	case len(down) > 0: // an empty server could help to elect a leader that lacks their writes
 		return nil, fmt.Errorf("%w: %s may have the only other replica of recent messages; start it first, or delete "+
 			"its Node if that is lost too", ErrRefused, msgfmt.Names(down))

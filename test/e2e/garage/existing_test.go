@@ -137,7 +137,7 @@ func TestExistingGarageKeepsItsData(t *testing.T) {
 		load := f.fill(id)
 
 		f.applySample("factor: 1", "factor: 3")
-		f.expectRefusal("garage-existing-volumes.md")
+		f.expectRefusal("garage-takeover.md#reuse-existing-volumes")
 		f.kubectl("delete", "service/garage")
 		f.expectRefusal("also used by Pod garage-")
 		f.kubectl("delete", "deploy/garage", "--cascade=foreground")

@@ -86,7 +86,7 @@ func TestNoMemberStartsOnAVolumeInUse(t *testing.T) {
 }
 
 func TestPlanPointsAnotherGarageToItsWayIn(t *testing.T) {
-	const guide = "garage-existing-volumes.md"
+	const guide = "garage-takeover.md#reuse-existing-volumes"
 	f := newFixture(t)
 	f.startGarageOperator(1, 1)
 	plan := "plan -f ../../../config/samples/garage-existing-volumes.yaml"
@@ -99,5 +99,5 @@ func TestPlanPointsAnotherGarageToItsWayIn(t *testing.T) {
 	f.addService("garage", "garage", "s3", 3900)
 	f.Patch(f.Object("Service", "garage"), `{"metadata":{"labels":{"helm.sh/chart":"app-template-4.0.0"}}}`)
 
-	f.Expect(f.expect(plan, cli.ExitNo, guide).String()).NotTo(gomega.ContainSubstring("takeover"))
+	f.Expect(f.expect(plan, cli.ExitNo, guide).String()).NotTo(gomega.ContainSubstring("holdfast takeover"))
 }

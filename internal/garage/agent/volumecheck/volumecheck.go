@@ -24,7 +24,7 @@ const (
 	Task = "check-volumes"
 	// WayIn is the advice for an installation that cannot be taken over while it runs.
 	WayIn = "To keep the data of any existing Garage, stop it and reuse its volumes " +
-		"(https://github.com/holdfast-dev/holdfast/blob/main/docs/how-to/garage-existing-volumes.md)"
+		"(https://github.com/holdfast-dev/holdfast/blob/main/docs/how-to/garage-takeover.md#reuse-existing-volumes)"
 )
 
 // A Disk is a directory that the node would use.

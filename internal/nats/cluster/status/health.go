@@ -270,7 +270,7 @@ func lostDiskRemedies(r Report, server observe.Server, condition string) []wait.
 	}
 
 	replace := removal.LostRemedy(r.Cluster, server, condition)
-	byHand := wait.Do(condition + `, follow "Replace a volume by hand" in the NATS replacement guide`).
+	byHand := wait.Do(condition + `, follow "Replace a volume by hand" in the lost Node guide`).
 		Discarding(replace.Loss...)
 
 	// A request would be queued behind an evacuation, which in turn waits for this server.
