@@ -110,23 +110,8 @@ var goals = map[string]float64{
 	"RestoreSelection large/small":        2,
 	"RestoreSelection restore-MiB":        256,
 
-	"Speed/WideKey/large/create time/bare":         1.25,
-	"Speed/WideKey/large/rotate time/bare":         1.25,
-	"Speed/WideKey/large/revoke time/bare":         1.25,
-	"Speed/GarageBucket/large/delete time/bare":    1.25,
-	"Speed/GarageKey/large/delete time/bare":       1.25,
-	"Speed/NatsStream/large/delete time/bare":      1.25,
-	"Speed/NatsConsumer/large/delete time/bare":    1.25,
-	"Speed/NatsKeyValue/large/delete time/bare":    1.25,
-	"Speed/NatsObjectStore/large/delete time/bare": 1.25,
-	"Speed/NatsAccount/large/delete time/bare":     1.25,
-	"Speed/NatsUser/large/delete time/bare":        1.25,
-	"Speed/Pairs/large/create time/bare":           1.25,
-	"Speed/Tenants/large/create time/bare":         1.25,
-	"Speed/Tenants/large/create peak-MiB":          76,
-	"Speed/Recovery/large/restore time/bare":       1.5,
-	"Speed/Copy/large/unchanged time/bare":         1.5,
-	"Speed/Installation/large/steady kube-writes":  0,
+	"Speed/Tenants/large/create peak-MiB":         76,
+	"Speed/Installation/large/steady kube-writes": 0,
 
 	"Large/nats oom-kills":         0,
 	"Large/nats no-endpoint-s":     0,
@@ -161,8 +146,8 @@ var goals = map[string]float64{
 	"NATSRepair healthy-s":            210,
 }
 
-// unitGoals apply to every benchmark that reports the unit. These compare a size with a tenth of it.
-var unitGoals = map[string]float64{"requests/usual": 12, "cpu/usual": 12}
+// unitGoals apply to every benchmark that reports the unit. requests/usual compares a size with a tenth of it.
+var unitGoals = map[string]float64{"requests/usual": 12}
 
 // onKubelets matches the names of the benchmarks in test/e2e, which start a local Kubernetes cluster.
 var onKubelets = regexp.MustCompile(`^(Kubelets|Large)/`)

@@ -1,3 +1,3 @@
-// Package speed has the benchmark that times what users do, with the shipped programs, a real API server and real
-// servers. docs/benchmarks.md describes its method.
+// Package speed has the benchmark that counts the requests of everyday work, with the shipped programs, a real API
+// server and real servers. docs/benchmarks.md describes its method.
 package speed
