@@ -144,8 +144,8 @@ func CheckResources(path string, resources corev1.ResourceRequirements) (at, why
 	return "", ""
 }
 
-// AnnotationRunning holds what a Service or NetworkPolicy admitted before an edit that is blocked or suspended narrowed
-// it. The operator restores that if the edit is reverted. No spec can set it.
+// AnnotationRunning holds what a Service, NetworkPolicy or S3 route admitted before an edit that is blocked or
+// suspended narrowed it. The operator restores that if the edit is reverted. No spec can set it.
 const AnnotationRunning = "holdfast.dev/running-access"
 
 // CheckMetadata returns the field path and reason of the first invalid label or annotation, or empty strings if all are

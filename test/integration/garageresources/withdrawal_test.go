@@ -4,6 +4,7 @@ package garageresources
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -323,4 +324,43 @@ func TestBlockedEditOfAClusterClosesItsServiceAndRoute(t *testing.T) {
 	f.Expect(env.Get(f, "garage-s3", &networkingv1.Ingress{}).Spec.Rules).To(gomega.HaveLen(2))
 	f.Eventually(service).Should(gomega.And(
 		gomega.HaveField("Type", corev1.ServiceTypeLoadBalancer), gomega.HaveField("Ports", gomega.HaveLen(2))))
+}
+
+func TestSuspendedEditWidensNoRoute(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	const (
+		route     = ", s3Exposure: {hostnames: [%s], ingress: {}}"
+		suspended = ", maintenance: {suspended: true}"
+		otherPort = ", network: {service: {ports: [{listener: s3, port: 80}]}}"
+	)
+	f := newFixture(t, 0)
+	f.startOperator(nil, nil)
+	f.startCluster(1)
+	served := func() (all []string) {
+		for _, rule := range env.Get(f, "garage-s3", &networkingv1.Ingress{}).Spec.Rules {
+			all = append(all, fmt.Sprint(rule.Host, ":", rule.HTTP.Paths[0].Backend.Service.Port.Number))
+		}
+		return all
+	}
+	f.apply(clusterKind, "garage", clusterSpec+route, 1, 1, "kept.example, old.example")
+	f.Await(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonExposed)
+
+	f.apply(clusterKind, "garage", clusterSpec+route+otherPort+suspended, 1, 1, "kept.example, new.example")
+	f.Await(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonExposureFailed)
+	f.Expect(served()).To(gomega.ConsistOf("kept.example:3900"))
+
+	f.apply(clusterKind, "garage", clusterSpec+suspended, 1, 1)
+	f.Eventually(served).Should(gomega.ConsistOf(gomega.HaveSuffix(".invalid:3900")))
+
+	t.Log("A revert restores the route, although the cluster stays suspended")
+	f.apply(clusterKind, "garage", clusterSpec+route+suspended, 1, 1, "kept.example, old.example")
+	f.Await(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonExposed)
+	f.Expect(served()).To(gomega.ConsistOf("kept.example:3900", "old.example:3900"))
+
+	f.apply(clusterKind, "garage", clusterSpec+route+otherPort, 1, 1, "new.example")
+	f.Eventually(served).Should(gomega.ConsistOf("new.example:80"))
+
+	f.apply(clusterKind, "garage", clusterSpec, 1, 1)
+	f.AwaitGone("Ingress", "garage-s3")
 }

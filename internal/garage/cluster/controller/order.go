@@ -28,7 +28,7 @@ func (r *reconciliation) runCluster(ctx context.Context) {
 	if r.out.failed() && !r.snap.Cluster.Status.HasLayout() {
 		return // the Pods and Services may belong to another installation
 	}
-	r.runAll(ctx, r.syncServiceMonitor, r.syncS3Exposure)
+	r.runAll(ctx, r.syncServiceMonitor, r.holdS3Exposure)
 
 	// The objects are read even after a stop, because the last two parts of this function need them.
 	read := r.runUntilStop(ctx,
@@ -130,6 +130,7 @@ func (r *reconciliation) operationSteps() []stepFunc {
 		r.drainNode,
 		r.finalizeNodes,
 		r.syncWorkloads,
+		r.completeS3Exposure, // once the Services follow the spec
 		r.syncPools,
 		r.stopPoolMember,
 		r.connectPeersInSpareTime,

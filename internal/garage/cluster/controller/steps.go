@@ -48,6 +48,7 @@ type reconciliation struct {
 	snap observe.Snapshot
 
 	// The results of the steps, each with the step that sets it.
+	isRouteHeld   bool                  // holdS3Exposure
 	retained      workload.Retained     // readObjects
 	pools         *nodepool.State       // readPools
 	secrets       credentials.Plan      // ensureCredentials
@@ -80,8 +81,16 @@ func (r *reconciliation) syncServiceMonitor(ctx context.Context) outcome.Outcome
 	return outcome.Continue()
 }
 
-func (r *reconciliation) syncS3Exposure(ctx context.Context) outcome.Outcome {
-	r.out.report.S3Exposure = exposure.SyncS3(ctx, r.env, r.snap.Cluster)
+// holdS3Exposure keeps the route up to date, except that what an edit adds waits for completeS3Exposure.
+func (r *reconciliation) holdS3Exposure(ctx context.Context) outcome.Outcome {
+	r.out.report.S3Exposure, r.isRouteHeld = exposure.HoldS3(ctx, r.env, r.snap.Cluster)
+	return outcome.Continue()
+}
+
+func (r *reconciliation) completeS3Exposure(ctx context.Context) outcome.Outcome {
+	if r.isRouteHeld {
+		r.out.report.S3Exposure = exposure.SyncS3(ctx, r.env, r.snap.Cluster)
+	}
 	return outcome.Continue()
 }
 

@@ -61,6 +61,9 @@ type Route struct {
 	Port      int32
 	// RewriteHost replaces the Host header, if it is set. Only an HTTPRoute can do that.
 	RewriteHost string
+
+	// record is the value of podspec.AnnotationRunning, if it is set.
+	record string
 }
 
 // A Writer manages the route of one resource.
@@ -180,6 +183,10 @@ func (w Writer) Render(route Route) *unstructured.Unstructured {
 	object.Object["spec"] = decoded.Object["spec"]
 	object.SetLabels(podspec.Overlay(map[string]string{podspec.LabelManagedBy: "garage-operator"}, metadata.Labels))
 	object.SetAnnotations(metadata.Annotations)
+	if route.record != "" {
+		record := map[string]string{podspec.AnnotationRunning: route.record}
+		object.SetAnnotations(podspec.Overlay(metadata.Annotations, record))
+	}
 	return object
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -74,7 +75,17 @@ func keepItems(object fields, list string, keep func(item any) bool) bool {
 
 func (r Route) hasHost(host any) bool {
 	name, _ := host.(string)
-	return slices.Contains(r.Hostnames, name)
+	return r.serves(name)
+}
+
+// serves reports whether the route has the hostname, or a wildcard that includes it. That stands for one label in an
+// Ingress, and for any number in an HTTPRoute.
+func (r Route) serves(host string) bool {
+	return slices.ContainsFunc(r.Hostnames, func(own string) bool {
+		suffix, isWildcard := strings.CutPrefix(own, "*")
+		labels, isBelow := strings.CutSuffix(host, suffix)
+		return own == host || (isWildcard && isBelow && (r.Ingress == nil || !strings.Contains(labels, ".")))
+	})
 }
 
 // narrowIngress leaves spec.tls, which routes nothing.

@@ -17,6 +17,42 @@ import (
 // noRoute stands for the kind of a route that is not wanted.
 const noRoute = ""
 
+// HoldS3 is SyncS3 for a spec that the Services may not follow yet. If the spec changes the route, the route serves
+// only what both the running and the new spec have, and isHeld is true until SyncS3 applies the rest.
+func HoldS3(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (_ []metav1.Condition, isHeld bool) {
+	reported := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionS3Exposed)
+	isUnused := reported == nil && len(cluster.Spec.S3Exposure.Hostnames) == 0
+	if isUnused || isSettled(reported, cluster) {
+		return SyncS3(ctx, env, cluster), false
+	}
+
+	plan, err := render.Listeners(cluster)
+	wanted := Route{Route: cluster.Spec.S3Exposure.Route, Hostnames: cluster.Spec.S3Exposure.Hostnames}
+	wanted.Backend.Name = Service(cluster)
+	if err == nil {
+		wanted.Port = plan.S3Port()
+	}
+
+	message := s3Writer(env, cluster).hold(ctx, wanted)
+	if message == "" {
+		return SyncS3(ctx, env, cluster), false
+	}
+	return []metav1.Condition{{
+		Type: v1beta2.ConditionS3Exposed, Status: metav1.ConditionFalse,
+		Reason: v1beta2.ReasonExposureFailed, Message: message,
+	}}, true
+}
+
+// isSettled reports whether the route was written for the present spec. reported may be nil.
+func isSettled(reported *metav1.Condition, cluster *v1beta2.GarageCluster) bool {
+	return reported != nil && reported.ObservedGeneration == cluster.Generation &&
+		reported.Reason != v1beta2.ReasonExposureFailed
+}
+
+func s3Writer(env step.Env, cluster *v1beta2.GarageCluster) Writer {
+	return Writer{Applier: env.Applier, Events: env.Events, Owner: cluster, Name: s3RouteName(cluster)}
+}
+
 // SyncS3 creates, updates or deletes the route of spec.s3Exposure. It returns the S3Exposed condition, or nothing if
 // there is no route. A failure never stops the reconcile.
 func SyncS3(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) []metav1.Condition {
@@ -29,11 +65,9 @@ func SyncS3(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) [
 		return nil
 	}
 
-	writer := Writer{Applier: env.Applier, Events: env.Events, Owner: cluster, Name: s3RouteName(cluster)}
-	isSettled := reported != nil && reported.ObservedGeneration == cluster.Generation &&
-		reported.Reason != v1beta2.ReasonExposureFailed
+	writer := s3Writer(env, cluster)
 	var removeErr error
-	if wanted == noRoute || !isSettled {
+	if wanted == noRoute || !isSettled(reported, cluster) {
 		removeErr = writer.RemoveOthers(ctx, wanted)
 	}
 
@@ -46,7 +80,9 @@ func SyncS3(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) [
 		result.Reason = v1beta2.ReasonExposureFailed
 		result.Message = err.Error()
 	default:
-		result.Reason, result.Message = writer.Apply(ctx, s3Route(cluster, plan))
+		route := s3Route(cluster, plan)
+		route.record = recordOf(route)
+		result.Reason, result.Message = writer.Apply(ctx, route)
 	}
 
 	if result.Reason == v1beta2.ReasonExposureFailed && wanted != noRoute {
