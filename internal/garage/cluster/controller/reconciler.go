@@ -161,6 +161,10 @@ func (r *Reconciler) tearDown(ctx context.Context, cluster *v1beta2.GarageCluste
 	key := client.ObjectKeyFromObject(cluster)
 	var out outcome.Outcome
 	waits, err := r.prepareTearDown(ctx, cluster)
+	if err == nil && len(waits) > 0 {
+		err = deletion.AllowCancellation(ctx, r.env(), cluster)
+	}
+
 	switch {
 	case err != nil:
 		out = step.Fail(cluster, err)

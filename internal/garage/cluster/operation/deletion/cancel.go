@@ -9,23 +9,30 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
 )
 
+// AllowCancellation lets a later apply cancel the deletion of a GarageCluster. Call it when the deletion has to wait.
+func AllowCancellation(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) error {
+	return newCanceller(env).Mark(ctx, cluster)
+}
+
 // followApply marks a GarageCluster whose teardown waits. If its manifest is applied after that, followApply creates it
 // again in place of the teardown's last action, and returns true. The new GarageCluster starts on the remaining PVCs.
 func followApply(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, plan Plan) (bool, error) {
-	canceller := canceldeletion.Canceller{
+	switch {
+	case cluster == nil:
+		return false, nil
+	case plan.Action == nil:
+		return false, AllowCancellation(ctx, env, cluster)
+	case plan.Action.Kind == FinalizeCluster:
+		return newCanceller(env).Cancel(ctx, env.Live, cluster)
+	}
+	return false, nil
+}
+
+func newCanceller(env step.Env) canceldeletion.Canceller {
+	return canceldeletion.Canceller{
 		Client:     env.Client,
 		Events:     env.Events,
 		Finalizer:  v1beta2.FinalizerGarageCluster,
 		Annotation: v1beta1.AnnotationDeletionPending,
 	}
-
-	switch {
-	case cluster == nil:
-		return false, nil
-	case plan.Action == nil:
-		return false, canceller.Mark(ctx, cluster)
-	case plan.Action.Kind == FinalizeCluster:
-		return canceller.Cancel(ctx, env.Live, cluster)
-	}
-	return false, nil
 }
