@@ -17,7 +17,9 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
+	apiresource "k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
@@ -228,24 +230,54 @@ func TestOutageDoesNotBlockNamespaceDeletion(t *testing.T) {
 }
 
 func TestApplyingAgainKeepsAStreamWhoseDeletionWaits(t *testing.T) {
-	tier.Exhaustive(t)
-	f, connection, _, ref := shareConnection(t)
-	apply := env.DeployTools["kubectl server-side"]
-	stream := f.createSynced("Stream", "s", ref+", deletionPolicy: Delete")
-	f.ok(f.js.Publish(t.Context(), "s", nil))
-	f.Must(f.servers[0].Stop())
-	f.await(connection, "Ready=False/Disconnected")
-	f.Must(f.Client.Delete(t.Context(), stream))
-	f.Eventually(func() map[string]string { return env.Get(f, "s", f.Object("NatsStream", "s")).GetAnnotations() }).
-		Should(gomega.HaveKey(v1beta1.AnnotationDeletionPending))
+	for name, isQuotaFull := range map[string]bool{"with a successor": false, "with a full quota": true} {
+		t.Run(name, func(t *testing.T) {
+			tier.Exhaustive(t)
+			f, connection, _, ref := shareConnection(t)
+			manifest := f.Build("NatsStream", "s", ref, "deletionPolicy: Delete")
+			apply := env.DeployTools["kubectl server-side"]
+			stream := f.createSynced("Stream", "s", ref+", deletionPolicy: Delete")
+			f.ok(f.js.Publish(t.Context(), "s", nil))
+			f.Must(f.servers[0].Stop())
+			f.await(connection, "Ready=False/Disconnected")
+			f.Must(f.Client.Delete(t.Context(), stream))
+			f.Eventually(func() map[string]string { return env.Get(f, "s", manifest.DeepCopy()).GetAnnotations() }).
+				Should(gomega.HaveKey(v1beta1.AnnotationDeletionPending))
 
-	apply(&f.Fixture, f.Build("NatsStream", "s", ref, "deletionPolicy: Delete"))
+			if isQuotaFull {
+				quota := f.fillStreamQuota(manifest)
+				apply(&f.Fixture, manifest)
+				f.Eventually(f.isGone).WithArguments(stream).Should(gomega.BeTrue())
+				f.Must(f.Client.Delete(t.Context(), quota))
+				f.Eventually(func() error { return f.tryCreate(manifest) }).Should(gomega.Succeed())
+			}
+			apply(&f.Fixture, manifest)
 
-	f.AwaitSuccessor("NatsStream", stream)
-	f.Must(f.servers[0].Start())
-	f.await(stream, synced)
-	f.js = f.dial()
-	f.Expect(f.stream("s").State.Msgs).To(gomega.BeEquivalentTo(1))
+			f.AwaitSuccessor("NatsStream", stream)
+			f.Must(f.servers[0].Start())
+			f.await(stream, synced)
+			f.js = f.dial()
+			f.Expect(f.stream("s").State.Msgs).To(gomega.BeEquivalentTo(1))
+		})
+	}
+}
+
+// fillStreamQuota creates a ResourceQuota that is used up, and returns once the API server refuses the NatsStream.
+func (f *fixture) fillStreamQuota(stream *unstructured.Unstructured) *corev1.ResourceQuota {
+	f.Helper()
+	one := corev1.ResourceList{"count/natsstreams.jetstream.nats.mikluko.io": apiresource.MustParse("1")}
+	quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "streams"}}
+	quota.Spec.Hard = one
+	f.Must(f.Client.Create(f.Context(), quota))
+	quota.Status = corev1.ResourceQuotaStatus{Hard: one, Used: one}
+	f.Must(f.Client.Status().Update(f.Context(), quota))
+	f.Eventually(func() error { return f.tryCreate(stream) }).
+		Should(gomega.MatchError(gomega.ContainSubstring("exceeded quota")))
+	return quota
+}
+
+func (f *fixture) tryCreate(manifest *unstructured.Unstructured) error {
+	return f.Client.Create(f.Context(), manifest.DeepCopy(), client.DryRunAll)
 }
 
 // TestSilentServerDelaysNoOtherConnection blocks 18 reconciles on nine connections. Each connection admits two.

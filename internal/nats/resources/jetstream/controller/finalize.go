@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/lifecycle"
@@ -19,6 +20,11 @@ func (s *session) finalize(ctx context.Context) error {
 	if !s.isPreview() {
 		if err := s.CancelDeletion(ctx); err != nil {
 			return err
+		}
+		if s.isCancelled() { // the API server refuses the successor, for example because of a ResourceQuota
+			s.Events.Warning(s.Object, nil, "Retained", "Delete", fmt.Sprintf(
+				"Did not delete %s, because the manifest was applied again. Apply the manifest once more.", s.Title()))
+			return nil
 		}
 	}
 
@@ -35,6 +41,11 @@ func (s *session) finalize(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// isCancelled reports whether the manifest was applied while the deletion waited.
+func (s *session) isCancelled() bool {
+	return canceldeletion.Canceller{Annotation: v1beta1.AnnotationDeletionPending}.IsRequested(s.Object)
 }
 
 // deleteIfOwned deletes the server object if it carries the resource's marker. It first rereads both, because the user
