@@ -109,9 +109,9 @@ metrics:
     # Time between scrapes.
     interval: 30s
   prometheusRule:
-    # Create the alerting rules. Needs the Prometheus Operator.
-    enabled: false
-    # Labels that match the ruleSelector of your Prometheus.
+    # Create the alerting rules: true or false. By default, they are created with the ServiceMonitor.
+    enabled: null
+    # Labels that match the ruleSelector of your Prometheus. Defaults to the labels of the ServiceMonitor.
     labels: {}
     # Names of alerts to omit.
     disabled: []

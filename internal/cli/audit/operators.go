@@ -38,7 +38,7 @@ var operatorChecks = []check[operator]{
 		name:    "alerts",
 		find:    operator.alerts,
 		verdict: Failed,
-		fix:     "Set the chart values metrics.prometheusRule.enabled and metrics.serviceMonitor.enabled.",
+		fix:     "Set the chart value metrics.serviceMonitor.enabled, and do not turn off metrics.prometheusRule.enabled.",
 	},
 	{
 		name:    "standby",

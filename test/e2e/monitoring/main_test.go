@@ -82,7 +82,7 @@ func (f fixture) render(chart string, flags ...string) objects {
 	f.Helper()
 	rendered, err := framework.Decode(f.helm(append([]string{
 		"template", chart, filepath.Join(f.box.Root, "charts", chart), "--namespace", framework.Namespace,
-		"--set=metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true,metrics.dashboard.enabled=true",
+		"--set=metrics.serviceMonitor.enabled=true,metrics.dashboard.enabled=true",
 	}, flags...)...))
 	must.Succeed(f, err)
 	return rendered

@@ -11,6 +11,8 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // The tests in test/e2e/monitoring run the rendered objects in Prometheus.
@@ -50,5 +52,37 @@ networkPolicy:
 		policy := typed(t, byKind["NetworkPolicy"]).(*networkingv1.NetworkPolicy).Spec
 		g.Expect(policy.PolicyTypes).To(gomega.ContainElement(networkingv1.PolicyTypeEgress))
 		g.Expect(policy.Egress).To(gomega.HaveLen(1))
+	}
+}
+
+func TestAlertRulesComeWithTheServiceMonitor(t *testing.T) {
+	monitor := map[string]any{"enabled": true, "labels": map[string]any{"release": "a"}}
+	cases := []struct {
+		name      string
+		metrics   map[string]any
+		wantRules bool
+		wantLabel string
+	}{
+		{name: "defaults", metrics: map[string]any{}},
+		{name: "ServiceMonitor", metrics: map[string]any{"serviceMonitor": monitor}, wantRules: true, wantLabel: "a"},
+		{name: "only rules", metrics: map[string]any{"prometheusRule": map[string]any{"enabled": true}}, wantRules: true},
+		{
+			name:    "turned off",
+			metrics: map[string]any{"serviceMonitor": monitor, "prometheusRule": map[string]any{"enabled": false}},
+		},
+	}
+
+	for _, c := range append(charts(), rookChart) {
+		for _, test := range cases {
+			rules, hasRules := lists.Lookup(c.rendered(t, "ops", map[string]any{"metrics": test.metrics}),
+				func(object *unstructured.Unstructured) bool { return object.GetKind() == "PrometheusRule" })
+
+			if hasRules != test.wantRules {
+				t.Errorf("%s, %s: has rules = %v, want %v", c.name, test.name, hasRules, test.wantRules)
+			}
+			if hasRules && rules.GetLabels()["release"] != test.wantLabel {
+				t.Errorf("%s, %s: labels = %v, want the release %q", c.name, test.name, rules.GetLabels(), test.wantLabel)
+			}
+		}
 	}
 }

@@ -4,7 +4,8 @@
 ---
 {{ include "holdfast.scraper" . }}
 {{- end }}
-{{- if .root.Values.metrics.prometheusRule.enabled }}
+{{- $rules := .root.Values.metrics.prometheusRule.enabled }}
+{{- if or $rules (and (kindIs "invalid" $rules) .root.Values.metrics.serviceMonitor.enabled) }}
 ---
 {{ include "holdfast.prometheusrule" . }}
 {{- end }}
@@ -105,7 +106,8 @@ kind: PrometheusRule
 metadata:
   name: {{ include "holdfast.name" . }}
   namespace: {{ .root.Release.Namespace | quote }}
-  labels: {{- mergeOverwrite (include "holdfast.labels" . | fromYaml) $values.labels | toYaml | nindent 4 }}
+  {{- $labels := $values.labels | default .root.Values.metrics.serviceMonitor.labels }}
+  labels: {{- mergeOverwrite (include "holdfast.labels" . | fromYaml) $labels | toYaml | nindent 4 }}
 spec:
   groups:
     - name: {{ .program }}
