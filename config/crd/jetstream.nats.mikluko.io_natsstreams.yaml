@@ -669,6 +669,34 @@ spec:
             description: status is the observed state.
             minProperties: 1
             properties:
+              accountLimits:
+                description: accountLimits has the limits of the account that apply
+                  to a stream or bucket. It is omitted if there are none.
+                minProperties: 1
+                properties:
+                  diskBytes:
+                    description: diskBytes limits the size of the streams on disk.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  memoryBytes:
+                    description: memoryBytes limits the size of the streams in memory.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  streams:
+                    description: streams limits the number of streams.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  tier:
+                    description: |-
+                      tier is the replica count of the streams to which the limits apply. They then count one replica of each stream.
+                      Without a tier, they count all replicas of all streams.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                type: object
               applied:
                 description: |-
                   applied describes the result of the last successful sync. It distinguishes an edit of a limit from drift.
@@ -694,8 +722,8 @@ spec:
                 type: object
               conditions:
                 description: |-
-                  conditions include Ready and Synced. Terminal, Stalled, Adopted, QuotaAvailable and ReferencesResolved appear when
-                  they apply.
+                  conditions include Ready and Synced. Terminal, Stalled, Adopted, QuotaAvailable, Failing and ReferencesResolved
+                  appear when they apply.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -758,6 +786,138 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              consumer:
+                description: consumer describes the backlog and the failures of a
+                  NatsConsumer.
+                minProperties: 1
+                properties:
+                  backlog:
+                    description: |-
+                      backlog has the counters of the consumer. They are updated at most once per resync period, and with any other change
+                      of the status.
+                    properties:
+                      observedTime:
+                        description: observedTime is when the counters were recorded.
+                          It does not advance while they stay the same.
+                        format: date-time
+                        pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        maxItems: 0
+                        minItems: 1
+                        type: string
+                      pending:
+                        description: pending counts the messages that have not been
+                          delivered yet.
+                        format: int64
+                        minimum: 1
+                        type: integer
+                      redelivered:
+                        description: redelivered counts the messages that were delivered
+                          more than once, and were never acknowledged.
+                        format: int64
+                        minimum: 1
+                        type: integer
+                      unacknowledged:
+                        description: unacknowledged counts the delivered messages
+                          that await an acknowledgement.
+                        format: int64
+                        minimum: 1
+                        type: integer
+                    required:
+                    - observedTime
+                    type: object
+                  deadLetters:
+                    description: deadLetters describes the list that spec.deadLetters
+                      has created.
+                    properties:
+                      messages:
+                        description: messages is the length of the list. It is omitted
+                          if the list is empty.
+                        format: int64
+                        minimum: 1
+                        type: integer
+                      stream:
+                        description: stream is the name of the stream on the server
+                          that stores the list.
+                        maxLength: 255
+                        minLength: 1
+                        type: string
+                    required:
+                    - stream
+                    type: object
+                  givenUp:
+                    description: givenUp is set until an hour after the consumer last
+                      gave up a message, or until its dead letters are emptied.
+                    properties:
+                      lastTime:
+                        description: lastTime is the time of the last failure.
+                        format: date-time
+                        pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        maxItems: 0
+                        minItems: 1
+                        type: string
+                      messages:
+                        description: |-
+                          messages counts the dead letters. Without spec.deadLetters, it counts the failures since the last hour without one,
+                          and can be too low.
+                        format: int64
+                        minimum: 1
+                        type: integer
+                      oldestSequence:
+                        description: oldestSequence is the stream sequence of the
+                          oldest of them, if it is known.
+                        format: int64
+                        minimum: 1
+                        type: integer
+                    required:
+                    - lastTime
+                    - messages
+                    type: object
+                  knownExhausted:
+                    description: |-
+                      knownExhausted is how many of the redelivered messages are known to have used up their attempts. The controller
+                      finds the failures that it has missed by comparing this with the server's counters.
+                      This field is internal.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  stall:
+                    description: stall is set while the consumer has a backlog and
+                      acknowledges nothing.
+                    properties:
+                      ackFloor:
+                        description: |-
+                          ackFloor is the number of deliveries up to the last message before which all are acknowledged.
+                          This field is internal.
+                        format: int64
+                        minimum: 1
+                        type: integer
+                      oldestSequence:
+                        description: oldestSequence is the stream sequence of the
+                          oldest unprocessed message, if it is known.
+                        format: int64
+                        minimum: 1
+                        type: integer
+                      reason:
+                        description: reason is Redelivering if the application keeps
+                          failing on the same messages, and NoClient if it asks for
+                          none.
+                        enum:
+                        - Redelivering
+                        - NoClient
+                        type: string
+                      since:
+                        description: since is when the controller first saw the backlog
+                          at this position.
+                        format: date-time
+                        pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        maxItems: 0
+                        minItems: 1
+                        type: string
+                    required:
+                    - reason
+                    - since
+                    type: object
+                type: object
               lastBlockedGeneration:
                 description: |-
                   lastBlockedGeneration is the last generation that reported WouldDiscard. A consent that must come with an edit
@@ -891,6 +1051,14 @@ spec:
                     format: int64
                     minimum: 1
                     type: integer
+                  observedTime:
+                    description: observedTime is when messages and bytes were recorded.
+                      It does not advance while the status stays the same.
+                    format: date-time
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
+                    type: string
                   origins:
                     description: origins describes the mirror or up to 64 sources.
                       Those that are not connected come first.

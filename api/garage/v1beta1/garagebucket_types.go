@@ -264,6 +264,9 @@ type GarageBucketStatus struct {
 	// quotaUsage compares the contents with the quotas.
 	// +optional
 	QuotaUsage *QuotaUsage `json:"quotaUsage,omitempty"`
+	// grantLimits has the lowest limits of the GarageReferenceGrants that let the bucket's namespace use the cluster.
+	// +optional
+	GrantLimits *GrantLimits `json:"grantLimits,omitempty"`
 	// incompleteUploads is the number of unfinished multipart uploads.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
@@ -348,6 +351,9 @@ type QuotaUsage struct {
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=100
 	Percent *int32 `json:"percent,omitempty"`
+	// observedTime is when these numbers were recorded. It does not advance while they stay the same.
+	// +optional
+	ObservedTime *metav1.Time `json:"observedTime,omitempty"`
 }
 
 // BucketKey is a key's access to a bucket.

@@ -489,6 +489,11 @@ func (in *GarageBucketStatus) DeepCopyInto(out *GarageBucketStatus) {
 		*out = new(QuotaUsage)
 		(*in).DeepCopyInto(*out)
 	}
+	if in.GrantLimits != nil {
+		in, out := &in.GrantLimits, &out.GrantLimits
+		*out = new(GrantLimits)
+		(*in).DeepCopyInto(*out)
+	}
 	if in.WebsiteEnabled != nil {
 		in, out := &in.WebsiteEnabled, &out.WebsiteEnabled
 		*out = new(bool)
@@ -1623,6 +1628,10 @@ func (in *QuotaUsage) DeepCopyInto(out *QuotaUsage) {
 		in, out := &in.Percent, &out.Percent
 		*out = new(int32)
 		**out = **in
+	}
+	if in.ObservedTime != nil {
+		in, out := &in.ObservedTime, &out.ObservedTime
+		*out = (*in).DeepCopy()
 	}
 }
 

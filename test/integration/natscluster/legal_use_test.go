@@ -85,6 +85,7 @@ func TestLegalUseRaisesNoAlarm(t *testing.T) {
 	// The short resync makes the controller compare the replicas several times during a stream's rest.
 	l := startOnThreeNodes(t,
 		controllerOptions{scrubImage: "controller:1", automaticRecovery: true, resync: 5 * time.Second}, cluster)
+	stopAndCheckConsumers := l.startLegalConsumers()
 	judge := l.newJudge()
 	judge.CountsEpisodes = true
 	mqttURLs := strings.NewReplacer("nats://", "tcp://", ":4222", ":1883").Replace(l.clientURL(trio...))
@@ -136,5 +137,6 @@ func TestLegalUseRaisesNoAlarm(t *testing.T) {
 
 	t.Logf("%d edits; the status or check-node objected %d times in %d checks",
 		load.Count("edits"), judge.Objections, judge.Samples)
+	stopAndCheckConsumers()
 	load.ExpectIntact()
 }

@@ -66,14 +66,14 @@ type bareJetStream struct {
 }
 
 // withJetStream starts the controller with its server and the NatsConnection demo, and returns the bare client.
-func (l *lab) withJetStream() *bareJetStream {
+func (l *lab) withJetStream(flags ...string) *bareJetStream {
 	noSettings := func(string) map[string]any { return nil }
 	ours := l.newNATS(1, noSettings)[0]
 	bare := l.newNATS(1, noSettings)[0]
 	l.startNATS(ours)
 	l.startNATS(bare)
 	l.Create("NatsConnection", "demo", fmt.Sprintf("servers: [%q]", ours.Client))
-	l.startController("nats-jetstream-controller")
+	l.startController("nats-jetstream-controller", flags...)
 	l.awaitReady("NatsConnection", "demo")
 
 	js := must.Return(jetstream.New(l.connect(bare), jetstream.WithDefaultTimeout(time.Minute)))(l)

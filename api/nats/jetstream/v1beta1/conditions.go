@@ -59,6 +59,7 @@ const (
 	ConditionDisplaced          = "Displaced"
 	ConditionReferencesResolved = "ReferencesResolved"
 	ConditionQuotaAvailable     = "QuotaAvailable"
+	ConditionFailing            = "Failing"
 	ConditionHolding            = "Holding"
 	ConditionOverlapping        = "Overlapping"
 	ConditionProgressing        = "Progressing"
@@ -98,6 +99,8 @@ const (
 	ReasonOriginUnreachable   = "OriginUnreachable"
 	// ReasonPositionInvalid means that a consumer's leader has acknowledged more than it has delivered.
 	ReasonPositionInvalid = "PositionInvalid"
+	// ReasonDeadLettersUnavailable means that the consumer works, but its list of dead letters cannot be set up.
+	ReasonDeadLettersUnavailable = "DeadLettersUnavailable"
 	// ReasonNotFound means that the object to adopt does not exist on the servers.
 	ReasonNotFound      = "NotFound"
 	ReasonReconfiguring = "Reconfiguring"
@@ -136,6 +139,16 @@ const (
 	ReasonQuotaReached       = "QuotaReached"
 	ReasonQuotaNearlyReached = "QuotaNearlyReached"
 	ReasonWithinQuota        = "WithinQuota"
+)
+
+// Reasons of a consumer's Failing condition, which describes its application and does not affect Ready.
+const (
+	// ReasonMessagesGivenUp means that the server has stopped delivering messages that were not processed.
+	ReasonMessagesGivenUp = "MessagesGivenUp"
+	// ReasonNotAdvancing means that the consumer has a backlog, and acknowledges nothing.
+	ReasonNotAdvancing = "NotAdvancing"
+	// ReasonNoRecentFailure means that an earlier failure has ended.
+	ReasonNoRecentFailure = "NoRecentFailure"
 )
 
 // ReasonFoundUnowned is a reason of the Adopted condition.

@@ -16,6 +16,7 @@ import (
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
 // +kubebuilder:printcolumn:name="Synced",type=string,JSONPath=`.status.conditions[?(@.type=="Synced")].status`
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Synced")].reason`
+// +kubebuilder:printcolumn:name="Failing",type=string,JSONPath=`.status.conditions[?(@.type=="Failing")].status`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:validation:XValidation:rule="(has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec.name) ? oldSelf.spec.name : self.metadata.name)",message="spec.name is immutable"
 // +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.deliverPolicy) || !has(self.spec.deliverPolicy) || has(self.spec.recreateOnImmutableChange) && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.deliverPolicy != 'All') == (has(oldSelf.status.server.immutableFields) && 'deliverPolicy' in oldSelf.status.server.immutableFields) : !(self.spec.deliverPolicy != 'All') || self.spec.adoptionPolicy != 'Never')",message="deliverPolicy is immutable unless recreateOnImmutableChange is true",fieldPath=".spec.deliverPolicy"
@@ -92,6 +93,20 @@ type NatsConsumerSpec struct {
 	// has processed its messages, unless the accept-message-loss annotation names it. Defaults to false.
 	// +optional
 	RecreateOnImmutableChange *bool `json:"recreateOnImmutableChange,omitempty"`
+	// deadLetters makes the server keep a list of the messages that were given up after maxDeliver attempts, or were
+	// terminated. Set it to {} for the defaults. The list is a further stream in the account, and refers to the payloads
+	// in the consumer's stream. Removing this field or the resource deletes the list only if it is empty.
+	// +optional
+	DeadLetters *DeadLetters `json:"deadLetters,omitempty"`
+}
+
+// DeadLetters configures a consumer's list of failed messages.
+type DeadLetters struct {
+	// maxMessages limits the length of the list. Beyond it, the server drops the oldest entries. Defaults to 10000.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=1000000
+	MaxMessages int64 `json:"maxMessages,omitempty"`
 }
 
 // DeliverPolicy selects the first message to deliver.

@@ -10,8 +10,8 @@ import (
 // ResourceStatus is the observed state of a stream, consumer or bucket.
 // +kubebuilder:validation:MinProperties=1
 type ResourceStatus struct {
-	// conditions include Ready and Synced. Terminal, Stalled, Adopted, QuotaAvailable and ReferencesResolved appear when
-	// they apply.
+	// conditions include Ready and Synced. Terminal, Stalled, Adopted, QuotaAvailable, Failing and ReferencesResolved
+	// appear when they apply.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
@@ -51,9 +51,37 @@ type ResourceStatus struct {
 	// server is the last observed state of the server object. Counters are updated at most once per resync period.
 	// +optional
 	Server ServerStatus `json:"server,omitzero"`
+	// consumer describes the backlog and the failures of a NatsConsumer.
+	// +optional
+	Consumer ConsumerStatus `json:"consumer,omitzero"`
+	// accountLimits has the limits of the account that apply to a stream or bucket. It is omitted if there are none.
+	// +optional
+	AccountLimits AccountLimits `json:"accountLimits,omitzero"`
 	// transfer is set while a stream or bucket moves to another NATS cluster. Consumers move with their stream.
 	// +optional
 	Transfer Transfer `json:"transfer,omitzero"`
+}
+
+// AccountLimits has the JetStream limits of an account, which all of its streams share. An omitted one is unlimited.
+// +kubebuilder:validation:MinProperties=1
+type AccountLimits struct {
+	// tier is the replica count of the streams to which the limits apply. They then count one replica of each stream.
+	// Without a tier, they count all replicas of all streams.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	Tier int64 `json:"tier,omitempty"`
+	// diskBytes limits the size of the streams on disk.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	DiskBytes *int64 `json:"diskBytes,omitempty"`
+	// memoryBytes limits the size of the streams in memory.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	MemoryBytes *int64 `json:"memoryBytes,omitempty"`
+	// streams limits the number of streams.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	Streams int64 `json:"streams,omitempty"`
 }
 
 // AppliedSpec records the declared fields whose change can discard messages.
@@ -163,6 +191,9 @@ type ServerStatus struct {
 	// bytes is the size of the stored messages.
 	// +optional
 	Bytes *resource.Quantity `json:"bytes,omitempty"`
+	// observedTime is when messages and bytes were recorded. It does not advance while the status stays the same.
+	// +optional
+	ObservedTime *metav1.Time `json:"observedTime,omitempty"`
 	// hadMessages is true if the stream has ever stored a message. Such a stream is recreated only on request.
 	// This field is internal.
 	// +optional

@@ -644,6 +644,50 @@ spec:
                 maxLength: 63
                 minLength: 1
                 type: string
+              grantLimits:
+                description: grantLimits has the lowest limits of the GarageReferenceGrants
+                  that let the bucket's namespace use the cluster.
+                minProperties: 1
+                properties:
+                  bucketQuotas:
+                    description: bucketQuotas are the default and the highest quotas
+                      of each bucket.
+                    properties:
+                      maxObjects:
+                        description: maxObjects is the maximum number of objects.
+                        format: int64
+                        minimum: 0
+                        type: integer
+                      maxSize:
+                        anyOf:
+                        - type: integer
+                        - type: string
+                        description: maxSize is the maximum total size in bytes, such
+                          as 10Gi.
+                        pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                        x-kubernetes-int-or-string: true
+                        maxLength: 64
+                        x-kubernetes-validations:
+                        - message: maxSize must not be negative
+                          rule: 'type(self) == int ? self >= 0 : !self.startsWith(''-'')'
+                        - message: write the unit as Ki, Mi or Gi, such as 8Mi for
+                            8MB
+                          rule: type(self) == int || !(self.endsWith('B') || self.endsWith('b')
+                            || self.endsWith('K'))
+                    type: object
+                  maxBuckets:
+                    description: maxBuckets is the number of buckets, including those
+                      that deleted GarageBuckets have retained.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  maxKeys:
+                    description: maxKeys is the number of keys, by default 1000. The
+                      two keys of a rotation count as one.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                type: object
               incompleteUploadBytes:
                 description: incompleteUploadBytes is their total size.
                 format: int64
@@ -785,6 +829,14 @@ spec:
                     format: int64
                     minimum: 0
                     type: integer
+                  observedTime:
+                    description: observedTime is when these numbers were recorded.
+                      It does not advance while they stay the same.
+                    format: date-time
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
+                    type: string
                   percent:
                     description: |-
                       percent is the used share of the fuller quota, rounded down and at most 100. It is unset without a quota.

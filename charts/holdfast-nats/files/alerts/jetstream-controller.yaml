@@ -31,3 +31,18 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} is at or near a limit at which clients are refused.
+- alert: NatsConsumerGaveUpMessages
+  expr: |
+    max by (kind, namespace, name) (nats_operator_consumer_given_up_messages) > 0
+  labels: {severity: warning}
+  annotations:
+    summary: >-
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has given up messages that its application failed on.
+- alert: NatsConsumerNotAdvancing
+  expr: |
+    max by (kind, namespace, name) (nats_operator_consumer_stalled_messages) > 0
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: >-
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has a backlog, and acknowledges no messages.

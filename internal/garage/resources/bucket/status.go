@@ -3,6 +3,9 @@ package bucket
 import (
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/utils/ptr"
+
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/emptying"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
@@ -32,6 +35,8 @@ func (s *syncer) fillStatus() {
 
 	status.CreatedAt = managed.Timestamp(observed.Created)
 	status.Size = msgfmt.Size(max(observed.Bytes, 0))
+	last := status.QuotaUsage
+	lastUploads := status.IncompleteUploadBytes
 	status.QuotaUsage = (&v1beta1.QuotaUsage{
 		ObjectCount: new(max(observed.Objects, 0)),
 		ObjectLimit: observed.Quotas.MaxObjects,
@@ -42,6 +47,8 @@ func (s *syncer) fillStatus() {
 	status.IncompleteUploadBytes = max(observed.UploadBytes, 0)
 	s.noteWriters()
 	s.reportQuota()
+	s.dateUsage(last, lastUploads)
+	status.GrantLimits = s.limits.Declared()
 	status.WebsiteEnabled = new(observed.Website.Enabled)
 	status.WebsiteURL = ""
 	if observed.Website.Enabled {
@@ -65,5 +72,15 @@ func (s *syncer) fillStatus() {
 			status.LifecycleRules = append(status.LifecycleRules,
 				v1beta1.LifecycleRuleState{ID: msgfmt.Truncate(rule.ID, maxRuleIDLength), Status: rule.Status})
 		}
+	}
+}
+
+// dateUsage sets status.quotaUsage.observedTime, which advances only with the numbers.
+func (s *syncer) dateUsage(last *v1beta1.QuotaUsage, lastUploads int64) {
+	usage := s.bucket.Status.QuotaUsage
+	usage.ObservedTime = ptr.Deref(last, v1beta1.QuotaUsage{}).ObservedTime
+	isSame := equality.Semantic.DeepEqual(usage, last) && s.bucket.Status.IncompleteUploadBytes == lastUploads
+	if !isSame || usage.ObservedTime == nil {
+		usage.ObservedTime = managed.Timestamp(s.Clock.Now())
 	}
 }

@@ -21,8 +21,10 @@ import (
 )
 
 const (
-	defaultIDKey     = "access-key-id"
-	defaultSecretKey = "secret-access-key"
+	defaultIDKey       = "access-key-id"
+	defaultSecretKey   = "secret-access-key"
+	defaultEndpointKey = "endpoint"
+	defaultRegionKey   = "region"
 )
 
 // otherRegionVariable pairs the two environment variables for the region. Some AWS SDKs read only one of them.
@@ -31,12 +33,24 @@ var otherRegionVariable = map[string]string{"AWS_REGION": "AWS_DEFAULT_REGION", 
 // secretPoll is the retry interval while another GarageKey is giving up the Secret.
 const secretPoll = 3 * time.Second
 
+// A Login is what the Secret of a GarageKey tells an S3 client. A field that the Secret lacks is empty.
+type Login struct{ AccessKeyID, SecretAccessKey, Endpoint, Region string }
+
+// LoginIn reads the Secret of a GarageKey.
+func LoginIn(key *v1beta1.GarageKey, secret *corev1.Secret) Login {
+	t := key.Spec.SecretTemplate
+	return Login{
+		AccessKeyID:     string(secret.Data[cmp.Or(t.AccessKeyIDKey, defaultIDKey)]),
+		SecretAccessKey: string(secret.Data[cmp.Or(t.SecretAccessKeyKey, defaultSecretKey)]),
+		Endpoint:        string(secret.Data[cmp.Or(t.EndpointKey, defaultEndpointKey)]),
+		Region:          string(secret.Data[cmp.Or(t.RegionKey, defaultRegionKey)]),
+	}
+}
+
 // storedCredentials returns the credentials in the Secret.
 func (s *syncer) storedCredentials() (id, secret string) {
-	t := s.key.Spec.SecretTemplate
-	data := s.secret.Data
-	id = string(data[cmp.Or(t.AccessKeyIDKey, defaultIDKey)])
-	return id, string(data[cmp.Or(t.SecretAccessKeyKey, defaultSecretKey)])
+	login := LoginIn(s.key, s.secret)
+	return login.AccessKeyID, login.SecretAccessKey
 }
 
 // storedSecretKey returns the secret key in the Secret, or "" if the Secret does not have the current access key ID.
@@ -74,13 +88,13 @@ func (s *syncer) secretData() (map[string][]byte, error) {
 	put(cmp.Or(t.SecretAccessKeyKey, defaultSecretKey), s.observed.Secret)
 	if ptr.Deref(t.IncludeEndpoint, true) {
 		scheme, host, _ := strings.Cut(s.Target.ClientS3, "://")
-		put(cmp.Or(t.EndpointKey, "endpoint"), s.Target.ClientS3)
+		put(cmp.Or(t.EndpointKey, defaultEndpointKey), s.Target.ClientS3)
 		put(cmp.Or(t.HostKey, "host"), host)
 		put(cmp.Or(t.SchemeKey, "scheme"), scheme)
 	}
 
 	if ptr.Deref(t.IncludeRegion, true) {
-		put(cmp.Or(t.RegionKey, "region"), s.region)
+		put(cmp.Or(t.RegionKey, defaultRegionKey), s.region)
 		if other, isVariable := otherRegionVariable[t.RegionKey]; isVariable && data[other] == nil {
 			put(other, s.region)
 		}

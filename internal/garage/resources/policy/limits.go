@@ -1,6 +1,8 @@
 package policy
 
 import (
+	"k8s.io/apimachinery/pkg/api/resource"
+
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
@@ -54,6 +56,22 @@ func (l Limits) With(grant v1beta1.GrantLimits) Limits {
 		Keys:    lower(l.Keys, grant.MaxKeys),
 		Quotas:  l.Cap(Quotas(grant.BucketQuotas)),
 	}
+}
+
+// Declared returns the limits as one grant would declare them, or nil if there are none.
+func (l Limits) Declared() *v1beta1.GrantLimits {
+	if l == (Limits{}) {
+		return nil
+	}
+
+	declared := &v1beta1.GrantLimits{MaxBuckets: l.Buckets, MaxKeys: l.Keys}
+	if l.HasQuotas() {
+		declared.BucketQuotas = &v1beta1.BucketQuotas{MaxObjects: l.Quotas.MaxObjects}
+	}
+	if size := l.Quotas.MaxSize; size != nil {
+		declared.BucketQuotas.MaxSize = resource.NewQuantity(*size, resource.BinarySI)
+	}
+	return declared.DeepCopy()
 }
 
 // Cap returns the quotas that a bucket gets if it asks for the given ones.

@@ -57,6 +57,8 @@ var ErrConnecting = errors.New("the connection is being established")
 type Pool struct {
 	// Preset is the controller's user preset, such as jetstream-controller. Replies arrive below _INBOX.<Preset>.
 	Preset string
+	// Program, if set, replaces nats-<Preset> in the names of the connections.
+	Program string
 	// Secrets is an uncached reader.
 	Secrets client.Reader
 	// OnChange, if set, is called when an attempt ends or a connection closes.
@@ -241,7 +243,7 @@ func (p *Pool) dial(ctx context.Context, key types.NamespacedName, settings logi
 	}
 
 	options = append(options,
-		nats.Name(fmt.Sprintf("nats-%s %s", p.Preset, key)),
+		nats.Name(fmt.Sprint(cmp.Or(p.Program, "nats-"+p.Preset), " ", key)),
 		nats.CustomInboxPrefix("_INBOX."+p.Preset),
 		nats.Timeout(dialTimeout),
 		nats.PingInterval(pingInterval),

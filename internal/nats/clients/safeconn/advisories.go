@@ -17,6 +17,17 @@ import (
 // the request's subject, such as API.CONSUMER.INFO.orders.billing. The connection's own requests are left out.
 const AuditPattern = "API"
 
+// GivenUpTopic starts the topic of the advisory about a message that has used up its delivery attempts.
+const GivenUpTopic = "CONSUMER.MAX_DELIVERIES."
+
+// An Advisory is an event of JetStream.
+type Advisory struct {
+	// Topic is the end of its subject, such as STREAM.DELETED.orders.
+	Topic string
+	// Sequence is that of the message in an advisory with GivenUpTopic, and otherwise 0.
+	Sequence uint64
+}
+
 const (
 	advisoryPrefix = "$JS.EVENT.ADVISORY."
 	// A subscription ends after advisoryBatch messages, and is renewed at most once per advisoryPeriod. The server counts
@@ -34,15 +45,14 @@ const (
 // auditBodies finds the request and the reply in an audit. They follow its client and its subject.
 var auditBodies = regexp.MustCompile(`,"(?:request|response)":`)
 
-// WatchAdvisories calls notify with the topic of each JetStream advisory that matches pattern, until the connection
-// closes. A topic is the end of a subject, such as STREAM.DELETED.orders.
+// WatchAdvisories calls notify with each JetStream advisory that matches pattern, until the connection closes.
 //
 // It misses advisories that exceed the rate limit, and all of them if the server refuses the subscription.
-func WatchAdvisories(connection *nats.Conn, pattern string, notify func(topic string)) error {
+func WatchAdvisories(connection *nats.Conn, pattern string, notify func(Advisory)) error {
 	renewal := time.Now().Add(advisoryPeriod)
 	subscription, err := connection.Subscribe(advisoryPrefix+pattern, func(message *nats.Msg) {
 		if topic := topicOf(message, connection.Opts.Name); topic != "" {
-			notify(topic)
+			notify(Advisory{Topic: topic, Sequence: sequenceOf(message)})
 		}
 	})
 	if err != nil {
@@ -55,6 +65,17 @@ func WatchAdvisories(connection *nats.Conn, pattern string, notify func(topic st
 		})
 	})
 	return subscription.AutoUnsubscribe(advisoryBatch)
+}
+
+// sequenceOf returns the sequence of the message that an advisory is about, or 0.
+func sequenceOf(message *nats.Msg) uint64 {
+	var advisory struct {
+		Sequence uint64 `json:"stream_seq"`
+	}
+	if strings.HasPrefix(message.Subject, advisoryPrefix+GivenUpTopic) {
+		_ = json.Unmarshal(message.Data, &advisory) // any client can publish anything
+	}
+	return advisory.Sequence
 }
 
 // topicOf returns "" for an audit that is unreadable, or about a request of the client named self.
@@ -83,7 +104,7 @@ func (c *conn) grantAdvisories(data []byte) {
 }
 
 // readAdvisory reports whether line announces an advisory that the client has subscribed to. If so, it stores the
-// message in c.checked, with only the part of the payload that topicOf needs.
+// message in c.checked, with only the part of the payload that topicOf and sequenceOf need.
 func (c *conn) readAdvisory(line []byte, announcedSize string) (isAdvisory bool, err error) {
 	fields := bytes.Split(line, []byte(" ")) // the verb, the subject, the subscription and more
 	size, _ := strconv.Atoi(announcedSize)
@@ -95,7 +116,8 @@ func (c *conn) readAdvisory(line []byte, announcedSize string) (isAdvisory bool,
 	}
 
 	var head []byte
-	if string(fields[1]) == advisoryPrefix+AuditPattern {
+	topic := strings.TrimPrefix(string(fields[1]), advisoryPrefix)
+	if topic == AuditPattern || strings.HasPrefix(topic, GivenUpTopic) {
 		head, err = c.from.Peek(min(size, auditHead))
 		if err != nil {
 			return true, err

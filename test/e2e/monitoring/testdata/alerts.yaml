@@ -114,6 +114,23 @@ tests:
           - {labels: '{alertname="NatsStreamAlmostFull", name="a"}', value: 1}
           - {labels: '{alertname="NatsAccountAlmostFull", name="b"}', value: 1}
 
+  - name: NATS consumers
+    interval: 1m
+    input_series:
+      - series: nats_operator_consumer_given_up_messages{name="a", kind="NatsConsumer"}
+        values: 3 3 stale
+      - series: nats_operator_consumer_stalled_messages{name="b", kind="NatsConsumer"}
+        values: 9+0x5
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1m
+        exp_samples:
+          - {labels: '{alertname="NatsConsumerGaveUpMessages", name="a"}', value: 1}
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="NatsConsumerNotAdvancing", name="b"}', value: 1}
+
   - name: NATS sizes
     input_series:
       - series: nats_operator_condition{name="ok", type="MonitoringReady", status="True", reason="PodMonitorApplied"}

@@ -42,6 +42,15 @@ func (c Config) Int(field string) int64 {
 	return value
 }
 
+// Ints returns the value of a field that is a list of numbers.
+func (c Config) Ints(field string) (values []int64) {
+	items, _ := c[field].([]any)
+	for _, item := range items {
+		values = append(values, Config{field: item}.Int(field))
+	}
+	return values
+}
+
 // WithInt returns a copy of c in which a numeric field has the value.
 func (c Config) WithInt(field string, value int64) Config {
 	return c.With(Config{field: number(value)})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/safeconn"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/progress"
 )
 
 // The advisories that the controller subscribes to. The names of a stream, and of a consumer, follow.
@@ -24,6 +25,12 @@ const (
 	consumerDeleted = "CONSUMER.DELETED."
 	consumerPaused  = "CONSUMER.PAUSE."
 	consumerWritten = "API.CONSUMER.CREATE."
+	// The names of a stream and a consumer follow.
+	messageGivenUp    = safeconn.GivenUpTopic
+	messageTerminated = "CONSUMER.MSG_TERMINATED."
+	// The audits of the requests that shorten a list of dead letters. Its name follows.
+	messageDeleted = "API.STREAM.MSG.DELETE."
+	streamPurged   = "API.STREAM.PURGE."
 )
 
 // consumerRequest matches the audit of a request that creates or updates a consumer, and captures the two names. NATS
@@ -32,6 +39,10 @@ var consumerRequest = regexp.MustCompile(`^API\.CONSUMER\.(?:DURABLE\.)?CREATE\.
 
 // advisoryDelay joins the advisories of one change, and lets a client that replaces an object finish.
 const advisoryDelay = time.Second
+
+// failureInterval is the shortest time between two reconciles for advisories about single messages. Each writes the
+// status, and an application can fail on every message.
+const failureInterval = 10 * time.Second
 
 // advisories reconciles a resource soon after a client has changed or deleted its server object. An advisory is only a
 // hint, because any client of the account can publish one. The resync finds what the advisories miss.
@@ -55,6 +66,10 @@ type listener struct {
 	// noticed is the time of the last advisory. pending starts the reconcile that follows it, at the time due.
 	noticed, due time.Time
 	pending      *time.Timer
+	// tally counts the messages that were given up since the last reconcile. countDue is the time of the reconcile that
+	// follows the last advisory about a message.
+	tally    progress.Tally
+	countDue time.Time
 }
 
 // A feed has the subscriptions and the listeners of one NatsConnection. A connection without listeners, such as that
@@ -173,7 +188,8 @@ func (f *feed) use(conn *nats.Conn) {
 }
 
 // dispatch handles an advisory.
-func (a *advisories) dispatch(connection client.ObjectKey, topic string) {
+func (a *advisories) dispatch(connection client.ObjectKey, advisory safeconn.Advisory) {
+	topic := advisory.Topic
 	if names := consumerRequest.FindStringSubmatch(topic); names != nil {
 		topic = consumerWritten + names[1]
 	}
@@ -193,9 +209,40 @@ func (a *advisories) dispatch(connection client.ObjectKey, topic string) {
 		return
 	}
 
+	isAboutMessage := slices.ContainsFunc([]string{messageGivenUp, messageTerminated, messageDeleted},
+		func(prefix string) bool { return strings.HasPrefix(topic, prefix) })
 	for l := range f.byTopic[topic] {
-		l.notice()
+		if sequence := progress.Signed(advisory.Sequence); sequence > 0 {
+			l.tally = l.tally.With(sequence)
+		}
+		if isAboutMessage {
+			l.noticeMessage()
+		} else {
+			l.notice()
+		}
 	}
+}
+
+// takeTally returns and resets the count of a consumer's messages that were given up.
+func (a *advisories) takeTally(key listenerKey) (tally progress.Tally) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if l := a.listeners[key]; l != nil {
+		tally = l.tally
+		l.tally = progress.Tally{}
+	}
+	return tally
+}
+
+// noticeMessage is like notice, but keeps failureInterval between the reconciles.
+func (l *listener) noticeMessage() {
+	l.noticed = time.Now()
+	if l.noticed.Before(l.countDue) {
+		return
+	}
+	delay := max(advisoryDelay, l.countDue.Add(failureInterval).Sub(l.noticed))
+	l.countDue = l.noticed.Add(delay)
+	time.AfterFunc(delay, func() { l.trigger.enqueue(l.resource) })
 }
 
 // notice schedules a reconcile, unless one is about to start. Further advisories therefore cannot postpone it.
@@ -223,8 +270,17 @@ func (s *session) watch(ctx context.Context) time.Time {
 	patterns := []string{streamDeleted + "*", streamUpdated + "*", restoreStarted + "*"}
 	if s.IsConsumer() {
 		path := s.api.Stream + "." + name
-		topics = []string{streamDeleted + s.api.Stream, consumerDeleted + path, consumerPaused + path, consumerWritten + path}
-		patterns = append(patterns, consumerDeleted+"*.*", consumerPaused+"*.*", safeconn.AuditPattern)
+		topics = []string{
+			streamDeleted + s.api.Stream, consumerDeleted + path, consumerPaused + path, consumerWritten + path,
+			messageGivenUp + path,
+		}
+		patterns = append(patterns, consumerDeleted+"*.*", consumerPaused+"*.*", safeconn.AuditPattern, messageGivenUp+"*.*")
+	}
+	if s.DeadLetters != nil {
+		list := s.deadLetterList().Name()
+		topics = append(topics, messageTerminated+s.api.Stream+"."+name, messageDeleted+list, streamPurged+list,
+			streamDeleted+list)
+		patterns = append(patterns, messageTerminated+"*.*")
 	}
 
 	all := s.advisories
@@ -243,7 +299,7 @@ func (s *session) watch(ctx context.Context) time.Time {
 
 	for _, pattern := range missing {
 		// This fails only on a closed connection. A server's refusal arrives later, and leaves the resync.
-		_ = safeconn.WatchAdvisories(s.conn, pattern, func(topic string) { all.dispatch(connection, topic) })
+		_ = safeconn.WatchAdvisories(s.conn, pattern, func(a safeconn.Advisory) { all.dispatch(connection, a) })
 	}
 	return noticed
 }

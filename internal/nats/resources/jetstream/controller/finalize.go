@@ -33,6 +33,9 @@ func (s *session) finalize(ctx context.Context) error {
 		err = s.deleteIfOwned(ctx, "the resource is deleted with deletionPolicy Delete")
 	}
 	if err == nil {
+		err = s.releaseList(ctx)
+	}
+	if err == nil {
 		return nil
 	}
 

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/lifecycle"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/progress"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/quota"
 )
 
@@ -42,6 +43,10 @@ type observation struct {
 	// inactiveThreshold is how long the server keeps an unused consumer, or zero. inUse is true while a client waits.
 	inactiveThreshold time.Duration
 	inUse             bool
+	// reading and filters describe a consumer. streamReplicas is the replica count of its stream, or 0 if it has its own.
+	reading        progress.Reading
+	filters        []string
+	streamReplicas int64
 }
 
 func observe(info *jsapi.Info) observation {
@@ -78,6 +83,11 @@ func observe(info *jsapi.Info) observation {
 		}
 	}
 
+	var streamReplicas int64
+	if info.Config.Int("num_replicas") == 0 {
+		streamReplicas = int64(len(server.Replicas)) + 1
+	}
+
 	slices.SortFunc(server.Replicas, func(a, b v1beta1.ReplicaStatus) int { return cmp.Compare(a.Name, b.Name) })
 	slices.Sort(offline)
 	return observation{
@@ -88,10 +98,13 @@ func observe(info *jsapi.Info) observation {
 		offline:  offline,
 		copies:   copies,
 		quota:    quotaOf(info),
-		overrun: monitorapi.OverrunOf(info.AckFloor, info.Delivered, info.Config.Text("ack_policy"),
+		overrun: monitorapi.OverrunOf(info.AckFloor.Position, info.Delivered.Position, info.Config.Text("ack_policy"),
 			info.Config["flow_control"] == true),
 		inactiveThreshold: time.Duration(info.Config.Int("inactive_threshold")),
 		inUse:             info.NumWaiting > 0 || info.PushBound,
+		reading:           progress.Read(info),
+		filters:           jsapi.FiltersOf(info.Config),
+		streamReplicas:    streamReplicas,
 	}
 }
 

@@ -227,9 +227,14 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 		return lost, err
 	}
 
+	letters, err := s.previewList(ctx)
+	if err != nil {
+		return lost, err
+	}
+
 	steps.Note(preview.Wait, delay.Wait.Cause)
 	steps.Note(preview.Caution, delay.Warning)
-	steps = append(steps, described...)
+	steps = slices.Concat(steps, described, letters)
 	steps.Note(preview.Caution, s.describeIneffective(ctx, state.Current, next))
 	if state.Current == nil || !state.Current.Config.IsMarked() {
 		steps = append(steps, s.markerCaution())

@@ -61,6 +61,7 @@ func readTiers(ctx context.Context, api jswire.Transport) (tiers []quota.Tier) {
 			Replicas:     replicas,
 			MaxMemory:    usage.Limits.MaxMemory,
 			MaxDisk:      usage.Limits.MaxStorage,
+			MaxStreams:   usage.Limits.MaxStreams,
 			MaxConsumers: usage.Limits.MaxConsumers,
 			Memory:       usage.Memory,
 			Disk:         usage.Storage,
@@ -108,10 +109,31 @@ func (s *session) readAccount(ctx context.Context) {
 // accountMaxAge is short enough for each resync to get a new reading.
 func (s *session) accountMaxAge() time.Duration { return min(s.ResyncPeriod, watchInterval) / 2 }
 
+// tier returns the tier of the account that covers the observed stream.
+func (s *session) tier() quota.Tier {
+	return lists.FirstOrZero(s.memo.tiers, func(t quota.Tier) bool { return t.Covers(s.seen.quota) })
+}
+
+// limitsOf returns status.accountLimits, from which a team learns the limits of an account that it cannot read.
+func limitsOf(tier quota.Tier) v1beta1.AccountLimits {
+	if !tier.LimitsStorage() && tier.MaxStreams <= 0 {
+		return v1beta1.AccountLimits{}
+	}
+
+	limits := v1beta1.AccountLimits{Tier: tier.Replicas, Streams: max(tier.MaxStreams, 0)}
+	if tier.MaxDisk >= 0 {
+		limits.DiskBytes = &tier.MaxDisk
+	}
+	if tier.MaxMemory >= 0 {
+		limits.MemoryBytes = &tier.MaxMemory
+	}
+	return limits
+}
+
 // usages returns the quotas of the observed stream, and those of its account that can stop it.
 func (s *session) usages() []quota.Usage {
 	stream := s.seen.quota
-	tier := lists.FirstOrZero(s.memo.tiers, func(t quota.Tier) bool { return t.Covers(stream) })
+	tier := s.tier()
 	usages := append(stream.Usages(), tier.StorageUsages(stream)...)
 	if s.memo.tiers == nil { // the account may have a limit of consumers
 		return usages
@@ -128,6 +150,10 @@ func (s *session) canFillSoon() bool {
 
 // reportQuota sets QuotaAvailable. A full stream still matches its spec and can be read, so it stays Ready.
 func (s *session) reportQuota() {
+	if s.memo.tiers != nil {
+		s.Status.AccountLimits = limitsOf(s.tier())
+	}
+
 	usages := s.usages()
 	s.quotas.Set(quota.Resource{Kind: s.kind.Name, Namespace: s.key.Namespace, Name: s.key.Name}, usages)
 	if !slices.ContainsFunc(usages, quota.Usage.IsWatched) {

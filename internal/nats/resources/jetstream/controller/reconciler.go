@@ -66,6 +66,8 @@ type reconciler struct {
 	quotas   *quota.Metrics
 	// capacities maps a capacityKey to its *capacity.
 	capacities *sync.Map
+	// consumers is used only by the reconciler of NatsConsumers.
+	consumers *consumers
 	// advised enqueues the resources that advisories concern.
 	advisories *advisories
 	advised    *trigger
@@ -168,6 +170,7 @@ func (r *reconciler) start(loop *resource.Session, object client.Object) resourc
 
 func (r *reconciler) forget(key client.ObjectKey) {
 	r.memos.Delete(key)
+	r.consumers.forget(key)
 	r.advisories.forget(r.listenerOf(key))
 	r.lag.set(r.kind.Name, key, nil)
 	r.quotas.Set(quota.Resource{Kind: r.kind.Name, Namespace: key.Namespace, Name: key.Name}, nil)
@@ -177,6 +180,9 @@ func (r *reconciler) forget(key client.ObjectKey) {
 func (s *session) scheduleResync() {
 	now := s.Clock.Now()
 	period := s.ResyncPeriod
+	if s.IsConsumer() {
+		period = s.consumers.checkInterval(period)
+	}
 	if needsWatching(s.Resource) || s.canFillSoon() || s.seen.canExpireSoon(period) {
 		period = min(period, watchInterval)
 	}

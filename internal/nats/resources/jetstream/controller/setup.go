@@ -120,11 +120,16 @@ func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Optio
 		accounts:   &c.accounts,
 		lag:        c.lag,
 		quotas:     &c.quotas,
+		consumers:  &consumers{},
 		advisories: &c.advisories,
 		capacities: &c.capacities,
 		advised:    &trigger{},
 		kind:       k,
 	}
+	if k.Name == v1beta1.KindNatsConsumer {
+		c.Registry.MustRegister(r.consumers)
+	}
+
 	options.RateLimiter = manager.RateLimiter()
 	r.queue = fairqueue.New(options, nil)
 	loop := resource.NewReconciler(c.env, resource.Kind[client.Object]{

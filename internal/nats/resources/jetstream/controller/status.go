@@ -47,11 +47,13 @@ var terminalReasons = []string{
 // eventRules report Synced, which has the most specific reason in every state but an outage of a synced object.
 func eventRules(previous, next []metav1.Condition) events.Rules {
 	quotaWarnings := []string{v1beta1.ReasonQuotaReached, v1beta1.ReasonQuotaNearlyReached}
+	failures := []string{v1beta1.ReasonMessagesGivenUp, v1beta1.ReasonNotAdvancing}
 	if len(previous) == 0 && hasReason(next, v1beta1.ReasonMatchesSpec) && !hasReason(next, quotaWarnings...) {
-		return events.Rules{} // a creation has no event, and an adoption has its own
+		// A creation has no event, and an adoption has its own.
+		return events.Rules{Types: []string{v1beta1.ConditionFailing}, Warnings: failures}
 	}
 
-	types := []string{v1beta1.ConditionSynced}
+	types := []string{v1beta1.ConditionSynced, v1beta1.ConditionFailing}
 	if hasReason(previous, quotaWarnings...) || hasReason(next, quotaWarnings...) {
 		types = append(types, v1beta1.ConditionQuotaAvailable)
 	}
@@ -67,8 +69,8 @@ func eventRules(previous, next []metav1.Condition) events.Rules {
 		v1beta1.ReasonStreamNotFound, v1beta1.ReasonDataLossSuspected, v1beta1.ReasonNotFound,
 		v1beta1.ReasonReconcileFailed, v1beta1.ReasonDriftCorrected, v1beta1.ReasonWouldDiscard, v1beta1.ReasonDisplaced,
 		v1beta1.ReasonConflict, v1beta1.ReasonValuesKept, v1beta1.ReasonUnsupportedByServer,
-		owner.ReasonOwnedByOtherCluster,
-	}, outages, quotaWarnings, terminalReasons)}
+		owner.ReasonOwnedByOtherCluster, v1beta1.ReasonDeadLettersUnavailable,
+	}, outages, quotaWarnings, failures, terminalReasons)}
 }
 
 func hasReason(conditions []metav1.Condition, reasons ...string) bool {
@@ -91,11 +93,10 @@ func (s *session) report(p *resource.Problem, previous *v1beta1.ResourceStatus) 
 	} else if s.seen.marker.UID == s.UID() && s.isServerStatusDue(now, p == nil) {
 		next.Server = s.serverStatus()
 	}
-	if !s.IsConsumer() {
-		s.lag.set(s.kind.Name, s.key, s.seen.server.Origins)
-	}
-	if !s.IsConsumer() && s.seen.marker.UID == s.UID() && s.seen.contents.Authoritative {
-		s.reportQuota()
+	if consumer, isConsumer := s.Object.(*v1beta1.NatsConsumer); isConsumer {
+		s.reportConsumer(consumer, now)
+	} else {
+		s.reportStream(previous, now)
 	}
 
 	s.RemoveConditions(v1beta1.ConditionTerminal, v1beta1.ConditionReferencesResolved, v1beta1.ConditionAdopted)
@@ -123,6 +124,35 @@ func (s *session) report(p *resource.Problem, previous *v1beta1.ResourceStatus) 
 		next.LastSyncedTime = new(metav1.NewTime(now))
 	}
 	s.scheduleResync()
+}
+
+// reportStream reports the origins and the quotas of a stream, and dates its counters. They are never older than a
+// warning about a quota.
+func (s *session) reportStream(previous *v1beta1.ResourceStatus, now time.Time) {
+	s.lag.set(s.kind.Name, s.key, s.seen.server.Origins)
+	if s.seen.marker.UID != s.UID() {
+		return
+	}
+	if s.seen.contents.Authoritative {
+		s.reportQuota()
+	}
+
+	server := &s.Status.Server
+	hasQuotaChanged := !equality.Semantic.DeepEqual(
+		meta.FindStatusCondition(previous.Conditions, v1beta1.ConditionQuotaAvailable),
+		meta.FindStatusCondition(s.Status.Conditions, v1beta1.ConditionQuotaAvailable))
+	isRefreshed := hasQuotaChanged && server.Created == s.seen.server.Created && server.Emptied == nil
+	if isRefreshed {
+		server.Messages = s.seen.server.Messages
+		server.Bytes = s.seen.server.Bytes
+	}
+
+	server.ObservedTime = previous.Server.ObservedTime
+	last := previous.Server
+	haveCountersChanged := server.Messages != last.Messages || !equality.Semantic.DeepEqual(server.Bytes, last.Bytes)
+	if isRefreshed || haveCountersChanged || server.Created != last.Created {
+		server.ObservedTime = new(metav1.NewTime(now))
+	}
 }
 
 func (s *session) reportSynced() {

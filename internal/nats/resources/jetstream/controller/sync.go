@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,8 +29,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 )
 
-// sync brings the server object in line with the spec.
+// sync brings the server object in line with the spec, and checks a consumer's progress.
 func (s *session) sync(ctx context.Context) error {
+	objectErr := s.syncObject(ctx)
+	consumerErr := s.inspectConsumer(ctx)
+	return cmp.Or(objectErr, consumerErr)
+}
+
+func (s *session) syncObject(ctx context.Context) error {
 	if err := s.prepare(ctx); err != nil {
 		return err
 	}
@@ -311,6 +318,10 @@ func (s *session) perform(ctx context.Context, current *jsapi.Info, next lifecyc
 }
 
 func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info, error) {
+	if s.DeadLetters != nil && !s.isPreview() {
+		_, _ = s.ensureList(ctx) // a waiting client can fail on the first message. syncDeadLetters reports an error.
+	}
+
 	info, err := s.sendCreation(ctx, next.Desired)
 	if err != nil {
 		return nil, err

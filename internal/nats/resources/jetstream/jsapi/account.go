@@ -51,6 +51,9 @@ func (a Account) UsageFor(replicas int64) Usage {
 type AccountInfo struct {
 	Account
 
+	// Domain is the JetStream domain that has answered.
+	Domain string `json:"domain"`
+
 	API struct {
 		Level int `json:"level"`
 	} `json:"api"`

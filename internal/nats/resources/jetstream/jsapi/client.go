@@ -32,14 +32,23 @@ type Info struct {
 	Sources []Origin `json:"sources"`
 
 	// Only consumers have these counters.
-	Pending     int64               `json:"num_pending"`
-	AckPending  int64               `json:"num_ack_pending"`
-	Redelivered int64               `json:"num_redelivered"`
-	Delivered   monitorapi.Position `json:"delivered"`
-	AckFloor    monitorapi.Position `json:"ack_floor"`
+	Pending     int64    `json:"num_pending"`
+	AckPending  int64    `json:"num_ack_pending"`
+	Redelivered int64    `json:"num_redelivered"`
+	Delivered   Activity `json:"delivered"`
+	AckFloor    Activity `json:"ack_floor"`
+	Paused      bool     `json:"paused"`
 	// NumWaiting counts the open pull requests. PushBound is true if a push consumer has a subscriber.
 	NumWaiting int64 `json:"num_waiting"`
 	PushBound  bool  `json:"push_bound"`
+}
+
+// Activity is how far a consumer has delivered or acknowledged.
+type Activity struct {
+	monitorapi.Position
+
+	// LastActive is the time of the last delivery or acknowledgement, or zero if the leader has seen none.
+	LastActive time.Time `json:"last_active,omitzero"`
 }
 
 // Name returns the name of the stream or consumer.

@@ -53,6 +53,7 @@ type Resource struct {
 	Stream      string
 	StreamRef   natsv1beta1.ObjectReference
 	MayRecreate bool
+	DeadLetters *v1beta1.DeadLetters
 }
 
 // View returns the view of an object of one of Kinds.
@@ -77,6 +78,7 @@ func View(object client.Object) Resource {
 		}, &o.Spec.ConsumerConfig, &o.Status)
 		r.Stream = o.Spec.Stream
 		r.StreamRef = o.Spec.StreamRef
+		r.DeadLetters = o.Spec.DeadLetters
 		r.MayRecreate = ptr.Deref(o.Spec.RecreateOnImmutableChange, false)
 		return r
 	}
