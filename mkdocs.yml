@@ -92,6 +92,7 @@ nav:
       - Fix a problem:
           - troubleshooting/nats.md
           - troubleshooting/jetstream.md
+          - how-to/failing-consumer.md
           - troubleshooting/nats-auth.md
           - how-to/nats-replace-server.md
           - how-to/nats-repair.md

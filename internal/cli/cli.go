@@ -129,7 +129,7 @@ func (a *app) rootCommand() *cobra.Command {
 		a.importCommand(), a.restartCommand(), a.drainCommand(), a.replaceCommand(), a.repairCommand(),
 		a.takeoverCommand(), a.releaseCommand(), a.auditCommand(), a.verifyCommand(), a.removePeersCommand(),
 		a.backupCommand(), a.backupsCommand(), a.restoreCommand(),
-		a.recoverCommand(), a.copyCommand(), a.usageCommand(), a.versionCommand())
+		a.recoverCommand(), a.copyCommand(), a.usageCommand(), a.deadLettersCommand(), a.runCommand(), a.versionCommand())
 	for _, command := range root.Commands() {
 		check := command.Args
 		command.Args = func(c *cobra.Command, args []string) error { return usageError(c, check(c, args)) }
@@ -158,6 +158,7 @@ func (a *app) connected(run runFunc) func(*cobra.Command, []string) error {
 		if err != nil {
 			return err
 		}
+		home := namespace
 		if a.allNamespaces {
 			namespace = metav1.NamespaceAll
 		}
@@ -171,6 +172,7 @@ func (a *app) connected(run runFunc) func(*cobra.Command, []string) error {
 			return err
 		}
 		defer s.Close()
+		s.HomeNamespace = home
 		s.OperatorNamespace = a.operatorNamespace
 		s.FallbackOwnerID = a.ownerID
 		return run(latency.Over(command.Context(), link), s, args)

@@ -40,7 +40,7 @@ cannot be told yet: something is unhealthy but may still recover, its state is u
 			}
 
 			if len(found.Clusters)+len(found.Resources)+len(found.Objects)+len(found.Schedules)+len(found.Transfers) == 0 {
-				a.note("No Holdfast resources found in " + status.Scope(s.Namespace) + ".")
+				a.noteEmpty("Holdfast resources", s, len(found.Denied) > 0 || found.OnlyNamespace != "")
 				if !watch {
 					a.answerUnknown() // a mistyped namespace must not look healthy
 				}
@@ -57,6 +57,15 @@ cannot be told yet: something is unhealthy but may still recover, its state is u
 	return a.withOutput(command)
 }
 
+// noteEmpty says that a report has nothing. isIncomplete is true if something could not be read.
+func (a *app) noteEmpty(what string, s *kube.Session, isIncomplete bool) {
+	if isIncomplete {
+		a.note("What could be read has no " + what + ". If you may read only some namespaces, name one with -n.")
+	} else {
+		a.note("No " + what + " found in " + status.Scope(s.Namespace) + ".")
+	}
+}
+
 func (a *app) printStatus(found *status.Report) error {
 	if found.NeedsUser() {
 		a.answerNo()
@@ -69,6 +78,22 @@ func (a *app) printStatus(found *status.Report) error {
 // readStatus returns the report for the object that ref names, or for everything if ref is empty. After an error,
 // the report has what was read until then.
 func (a *app) readStatus(ctx context.Context, s *kube.Session, ref string) (status.Report, error) {
+	found, err := a.readStatusIn(ctx, s, ref)
+	if s.Namespace != "" || !apierrors.IsForbidden(err) {
+		return found, err
+	}
+
+	home := *s
+	home.Namespace = s.HomeNamespace
+	found, homeErr := a.readStatusIn(ctx, &home, ref)
+	if homeErr != nil {
+		return found, err
+	}
+	found.OnlyNamespace = home.Namespace
+	return found, nil
+}
+
+func (a *app) readStatusIn(ctx context.Context, s *kube.Session, ref string) (status.Report, error) {
 	if kind, isObject := status.ObjectKind(ref); isObject {
 		found, err := status.ReadObjects(ctx, s, kind, ref)
 		found.AddFlags(a.contextFlags()...)
@@ -82,8 +107,14 @@ func (a *app) readStatus(ctx context.Context, s *kube.Session, ref string) (stat
 			err = nil
 		}
 	}
-	if err == nil {
+	switch {
+	case err == nil:
 		err = addDetails(ctx, s, &found, ref == "")
+	case ref == "" && apierrors.IsForbidden(err): // a team can have resources without the permission to list clusters
+		detailsErr := addDetails(ctx, s, &found, true /* all */)
+		if len(found.Resources) > 0 {
+			err = detailsErr
+		}
 	}
 	found.AddFlags(a.contextFlags()...)
 	return found, err

@@ -6,7 +6,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
-	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/cli/usage"
 )
 
@@ -20,7 +19,7 @@ func (a *app) usageCommand() *cobra.Command {
 grants and account. Also list the buckets, keys and streams that no resource declares, such as those that a deleted
 namespace has left behind. In the namespace of a cluster, this includes all of the cluster's tenants.
 
-Exits with 3 if a server did not answer, or if nothing was found.`,
+Exits with 3 if a server that the namespace uses did not answer, or if nothing was found.`,
 		Example: `  kubectl holdfast usage --all-namespaces
   kubectl holdfast usage --namespace team-a -o json`,
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, _ []string) error {
@@ -30,7 +29,7 @@ Exits with 3 if a server did not answer, or if nothing was found.`,
 			}
 
 			if found.IsEmpty() {
-				a.note("No buckets, keys, streams or accounts found in " + status.Scope(s.Namespace) + ".")
+				a.noteEmpty("buckets, keys, streams or accounts", s, found.IsIncomplete())
 			}
 			if found.IsEmpty() || len(found.Failures) > 0 {
 				a.answerUnknown()

@@ -134,7 +134,7 @@ func All[T any, P Object[T]](ctx context.Context, c *Catalog, namespaces ...stri
 	kind := kindOf(P(new(T)))
 	var seen []*listing
 	var objects []P
-	for _, namespace := range append([]string{c.Session.Namespace}, namespaces...) {
+	for _, namespace := range append([]string{cmp.Or(c.Session.Namespace, c.Session.HomeNamespace)}, namespaces...) {
 		if found := c.listing(ctx, kind, namespace); !slices.Contains(seen, found) {
 			seen = append(seen, found)
 			objects = append(objects, lists.Map(found.objects, func(object runtime.Object) P { return object.(P) })...)

@@ -50,6 +50,42 @@ func ConnectionKey(r managed.Resource) client.ObjectKey {
 	return client.ObjectKey{Namespace: r.ConnectionRef.NamespaceFrom(r.Object.GetNamespace()), Name: r.ConnectionRef.Name}
 }
 
+// Locate returns the NatsConnection of a stream, bucket or consumer, and the name of its stream on the server.
+func Locate(
+	ctx context.Context, reader client.Reader, r managed.Resource,
+) (connection *natsv1beta1.NatsConnection, stream string, err error) {
+	stream = cmp.Or(r.Stream, r.Spec.ServerName())
+	key := ConnectionKey(r)
+	if ref := r.StreamRef; ref.Name != "" {
+		parent := &natsjetstream.NatsStream{}
+		name := client.ObjectKey{Namespace: ref.NamespaceFrom(r.Object.GetNamespace()), Name: ref.Name}
+		if err := reader.Get(ctx, name, parent); err != nil {
+			return nil, "", err
+		}
+		stream = managed.View(parent).Spec.ServerName()
+		if key.Name == "" {
+			key = ConnectionKey(managed.View(parent))
+		}
+	}
+
+	connection = &natsv1beta1.NatsConnection{}
+	return connection, stream, reader.Get(ctx, key, connection)
+}
+
+// OperatorOf returns the NatsOperator that a cluster trusts, or the zero value.
+func (c *Catalog) OperatorOf(ctx context.Context, cluster *natscluster.NatsCluster) client.ObjectKey {
+	if cluster.Spec.Auth == nil {
+		return client.ObjectKey{}
+	}
+	ref := cluster.Spec.Auth.TrustRef
+	trust := Find[natsv1beta1.NatsOperatorTrust](ctx, c, ref.NamespaceFrom(cluster.Namespace), ref.Name)
+	if trust == nil {
+		return client.ObjectKey{}
+	}
+	operator := trust.Spec.OperatorRef
+	return client.ObjectKey{Namespace: operator.NamespaceFrom(trust.Namespace), Name: operator.Name}
+}
+
 // JetStream returns the JetStream API that a NatsConnection leads to.
 func (c *Catalog) JetStream(ctx context.Context, connection *natsv1beta1.NatsConnection) (jswire.Transport, error) {
 	conn, err := c.pool.Get(ctx, connection)

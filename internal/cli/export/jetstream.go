@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/deadletters"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 )
@@ -48,6 +49,8 @@ func (e *Exporter) JetStream(ctx context.Context, name string) error {
 		}
 		if managed.IsReleased(connection, managed.Path(stream.Name())) {
 			e.Skip("stream "+stream.Name(), released)
+		} else if deadletters.IsList(stream.Config) {
+			e.Skip("stream "+stream.Name(), "spec.deadLetters of its NatsConsumer manages it")
 		} else if !e.addManaged("stream "+stream.Name(), stream, owners) {
 			e.addStream(ref, stream.Name(), stream.Config)
 		}

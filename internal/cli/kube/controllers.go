@@ -181,6 +181,7 @@ func (s *Session) GarageAdmin(ctx context.Context, cluster client.ObjectKey) (ga
 func (s *Session) NATSConnections(secrets client.Reader) *connect.Pool {
 	return &connect.Pool{
 		Preset:  jetstreamcontroller.Owner,
+		Program: "kubectl-holdfast", // the controller ignores the audits of requests with its own name
 		Secrets: secrets,
 		Dialer:  func(namespace string) nats.CustomDialer { return s.Dialer(namespace).forNATS() },
 	}

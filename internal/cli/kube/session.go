@@ -86,6 +86,8 @@ type Session struct {
 	Clientset kubernetes.Interface
 	// Namespace is the selected namespace, or "" for all.
 	Namespace string
+	// HomeNamespace is that of the flag or the kubeconfig. It stands in for all namespaces if RBAC denies those.
+	HomeNamespace string
 	// OperatorNamespace limits the search for the operators' Deployments. It is "" for all.
 	OperatorNamespace string
 	// FallbackOwnerID is the owner ID to assume if the operators' Deployments cannot be read.

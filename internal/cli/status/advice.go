@@ -27,9 +27,19 @@ const (
 // provisioningGrace is how long a new Pod may be unschedulable while its volumes are provisioned.
 const provisioningGrace = time.Minute
 
-// NeedsUser reports whether any wait in the report needs the user.
+// NeedsUser reports whether any wait in the report needs the user, or a consumer is failing.
 func (r *Report) NeedsUser() bool {
-	return slices.ContainsFunc(r.waits(), wait.NeedsUser)
+	isFailing := !r.isAboutClusters && slices.ContainsFunc(r.failures(), (*Failure).needsUser)
+	return isFailing || slices.ContainsFunc(r.waits(), wait.NeedsUser)
+}
+
+// failures returns the failure of each resource, which can be nil.
+func (r *Report) failures() []*Failure {
+	all := lists.Map(r.Objects, func(o Object) *Failure { return o.Failure })
+	for _, kind := range r.Resources {
+		all = append(all, lists.Map(kind.Problems, func(p Problem) *Failure { return p.Failure })...)
+	}
+	return all
 }
 
 // waits returns the waits of each object.
@@ -84,6 +94,9 @@ func (r *Report) AddFlags(flags ...string) {
 	}
 	for _, w := range slices.Concat(r.waits()...) {
 		addFlags(w.Remedies, flags)
+	}
+	for _, failure := range r.failures() {
+		addFlags(failure.remedies(), flags)
 	}
 }
 

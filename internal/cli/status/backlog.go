@@ -1,27 +1,23 @@
 package status
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"time"
 
-	"sigs.k8s.io/controller-runtime/pkg/client"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
-	"github.com/holdfast-dev/holdfast/internal/kit/latency"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/progress"
 )
 
-// backlogTimeout keeps the status useful while the servers are down.
-const backlogTimeout = 10 * time.Second
-
-// A Backlog has the current counters of a consumer.
+// A Backlog has the counters of a consumer.
 type Backlog struct {
 	// Pending counts the messages that have not been delivered yet.
 	Pending int64 `json:"pending"`
@@ -30,56 +26,34 @@ type Backlog struct {
 	MaxUnacknowledged int64 `json:"maxUnacknowledged,omitempty"`
 	// Redelivered counts the messages that were delivered more than once, and are not acknowledged.
 	Redelivered int64 `json:"redelivered"`
+	// ObservedTime is set if the counters are from the resource's status. Note then says why they are not live.
+	ObservedTime *metav1.Time `json:"observedTime,omitempty"`
+	Note         string       `json:"note,omitempty"`
 }
 
-// addBacklog queries the servers for a consumer that exists on them.
+// addBacklog queries the servers for a consumer that exists on them, and falls back to its status.
 func (o *Object) addBacklog(ctx context.Context, c *catalog.Catalog, consumer *natsjetstream.NatsConsumer) {
 	if consumer.Status.Server.Created == "" {
 		return
 	}
 
-	info, err := queryConsumer(ctx, c, managed.View(consumer))
-	if err != nil {
+	recorded := consumer.Status.Consumer.Backlog
+	info, err := queryJetStream(ctx, c, managed.View(consumer))
+	switch {
+	case err == nil:
+		o.Backlog = &Backlog{
+			Pending: info.Pending, Unacknowledged: info.AckPending, Redelivered: info.Redelivered,
+			MaxUnacknowledged: max(info.Config.Int("max_ack_pending"), 0),
+		}
+	case recorded.ObservedTime != nil:
+		o.Backlog = &Backlog{
+			Pending: recorded.Pending, Unacknowledged: recorded.Unacknowledged, Redelivered: recorded.Redelivered,
+			MaxUnacknowledged: max(ptr.Deref(consumer.Spec.MaxAckPending, 0), 0),
+			ObservedTime:      recorded.ObservedTime, Note: catalog.Explain("the consumer", err),
+		}
+	default:
 		o.Facts = append(o.Facts, Fact{Name: "Backlog", Value: "Unknown. " + catalog.Explain("the consumer", err)})
-		return
 	}
-	o.Backlog = &Backlog{
-		Pending: info.Pending, Unacknowledged: info.AckPending, Redelivered: info.Redelivered,
-		MaxUnacknowledged: max(info.Config.Int("max_ack_pending"), 0),
-	}
-}
-
-func queryConsumer(ctx context.Context, c *catalog.Catalog, consumer managed.Resource) (*jsapi.Info, error) {
-	stream := consumer.Stream
-	key := catalog.ConnectionKey(consumer)
-	if ref := consumer.StreamRef; ref.Name != "" {
-		parent := &natsjetstream.NatsStream{}
-		name := client.ObjectKey{Namespace: ref.NamespaceFrom(consumer.Object.GetNamespace()), Name: ref.Name}
-		if err := c.Get(ctx, name, parent); err != nil {
-			return nil, err
-		}
-		stream = managed.View(parent).Spec.ServerName()
-		if key.Name == "" {
-			key = catalog.ConnectionKey(managed.View(parent))
-		}
-	}
-
-	connection := &natsv1beta1.NatsConnection{}
-	if err := c.Get(ctx, key, connection); err != nil {
-		return nil, err
-	}
-
-	ctx, cancel := latency.WithTimeout(ctx, backlogTimeout)
-	defer cancel()
-	api, err := c.JetStream(ctx, connection)
-	if err != nil {
-		return nil, err
-	}
-	info, err := jsapi.Client{Transport: api, Stream: stream}.Get(ctx, consumer.Spec.Name)
-	if info == nil || !info.IsAuthoritative() {
-		return nil, cmp.Or(err, errors.New("it is missing or has no leader"))
-	}
-	return info, nil
 }
 
 func (b *Backlog) printRows(p *view.Printer) {
@@ -89,4 +63,50 @@ func (b *Backlog) printRows(p *view.Printer) {
 	p.Field(view.Plain, "Backlog", fmt.Sprintf("%d not delivered yet", b.Pending))
 	p.Field(view.Plain, "Unacknowledged", withLimit(b.Unacknowledged, b.MaxUnacknowledged, number))
 	p.Field(view.Plain, "Redelivered", number(b.Redelivered))
+	p.Field(view.Plain, factAge, describeAge(b.ObservedTime)+" "+b.Note)
+}
+
+// A Failure describes the messages that a consumer's application has not processed.
+type Failure struct {
+	Message string `json:"message"`
+	// IsCurrent is false if only older dead letters remain.
+	IsCurrent bool            `json:"current"`
+	Next      []common.Remedy `json:"next,omitempty"`
+}
+
+// failureOf returns nil unless the object is a NatsConsumer that is failing or has dead letters.
+func failureOf(object unstructured.Unstructured) *Failure {
+	if object.GetKind() != natsjetstream.KindNatsConsumer {
+		return nil
+	}
+	consumer := &natsjetstream.NatsConsumer{}
+	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, consumer) // validated by the CRD
+
+	status := consumer.Status.Consumer
+	if message := progress.Describe(status); message != "" {
+		return &Failure{Message: message, IsCurrent: true, Next: progress.Remedies(consumer)}
+	}
+	if count := status.DeadLetters.Messages; count > 0 {
+		return &Failure{
+			Message: fmt.Sprintf("Earlier failures have left dead letters: %d.", count), Next: progress.Remedies(consumer),
+		}
+	}
+	return nil
+}
+
+func (f *Failure) needsUser() bool { return f != nil && f.IsCurrent }
+
+func (f *Failure) remedies() []common.Remedy { return ptr.Deref(f, Failure{}).Next }
+
+// print writes the failure, whose message follows the prefix.
+func (f *Failure) print(p *view.Printer, prefix string) {
+	switch {
+	case f == nil:
+		return
+	case f.IsCurrent:
+		p.Field(view.Red, "Failing", prefix+f.Message)
+	default:
+		p.Field(view.Yellow, "Warning", prefix+f.Message)
+	}
+	printRemedies(p, f.Next)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
@@ -24,6 +25,17 @@ import (
 type Fact struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
+}
+
+// factAge names the fact that dates the numbers of a status.
+const factAge = "As of"
+
+// describeAge returns the value of factAge, or "" if the time is nil.
+func describeAge(recorded *metav1.Time) string {
+	if recorded == nil {
+		return ""
+	}
+	return view.Age(recorded.Time) + " ago, when the controller last recorded a change."
 }
 
 // factsOf returns what the status of a stream, consumer or bucket says about its data.
@@ -48,10 +60,14 @@ func bucketFacts(object unstructured.Unstructured) []Fact {
 		return nil
 	}
 
+	return append(bucketSize(*usage), Fact{Name: factAge, Value: describeAge(usage.ObservedTime)},
+		Fact{Name: "Website", Value: bucket.Status.WebsiteURL})
+}
+
+func bucketSize(usage garagev1beta1.QuotaUsage) []Fact {
 	return []Fact{
 		{Name: "Objects", Value: withLimit(ptr.Deref(usage.ObjectCount, 0), ptr.Deref(usage.ObjectLimit, 0), number)},
 		{Name: "Size", Value: withLimit(ptr.Deref(usage.SizeBytes, 0), ptr.Deref(usage.SizeLimit, 0), msgfmt.Size)},
-		{Name: "Website", Value: bucket.Status.WebsiteURL},
 	}
 }
 
@@ -61,9 +77,7 @@ type limitedStream struct {
 		MaxMsgs  int64             `json:"maxMsgs"`
 		MaxBytes resource.Quantity `json:"maxBytes"`
 	} `json:"spec"`
-	Status struct {
-		Server natsjetstream.ServerStatus `json:"server"`
-	} `json:"status"`
+	Status natsjetstream.ResourceStatus `json:"status"`
 }
 
 func streamFacts(object unstructured.Unstructured) []Fact {
@@ -75,11 +89,34 @@ func streamFacts(object unstructured.Unstructured) []Fact {
 	}
 
 	size := ptr.Deref(server.Bytes, resource.Quantity{})
+	return append(streamSize(server.Messages, size.Value(), stream.Spec.MaxMsgs, stream.Spec.MaxBytes.Value()),
+		Fact{Name: factAge, Value: describeAge(cmp.Or(server.ObservedTime, stream.Status.LastSyncedTime))},
+		Fact{Name: "Replicas", Value: describeGroup(server)},
+		Fact{Name: "Account limits", Value: describeAccountLimits(stream.Status.AccountLimits)})
+}
+
+func streamSize(messages, bytes, maxMessages, maxBytes int64) []Fact {
 	return []Fact{
-		{Name: "Messages", Value: withLimit(server.Messages, stream.Spec.MaxMsgs, number)},
-		{Name: "Size", Value: withLimit(size.Value(), stream.Spec.MaxBytes.Value(), msgfmt.Size)},
-		{Name: "Replicas", Value: describeGroup(server)},
+		{Name: "Messages", Value: withLimit(messages, maxMessages, number)},
+		{Name: "Size", Value: withLimit(bytes, maxBytes, msgfmt.Size)},
 	}
+}
+
+func describeAccountLimits(limits natsjetstream.AccountLimits) string {
+	var parts []string
+	if limits.DiskBytes != nil {
+		parts = append(parts, msgfmt.Size(*limits.DiskBytes)+" on disk")
+	}
+	if limits.MemoryBytes != nil {
+		parts = append(parts, msgfmt.Size(*limits.MemoryBytes)+" in memory")
+	}
+	if limits.Streams > 0 {
+		parts = append(parts, fmt.Sprint(limits.Streams, " streams"))
+	}
+	if limits.Tier > 0 {
+		parts = append(parts, fmt.Sprint("in tier R", limits.Tier))
+	}
+	return strings.Join(parts, ", ")
 }
 
 func consumerFacts(object unstructured.Unstructured) []Fact {

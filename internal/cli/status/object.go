@@ -38,6 +38,7 @@ type Object struct {
 	// Grants has the manifests of the GarageReferenceGrants that the object lacks.
 	Grants     string             `json:"grants,omitempty"`
 	Warning    string             `json:"warning,omitempty"`
+	Failure    *Failure           `json:"failure,omitempty"`
 	Origins    []string           `json:"origins,omitempty"`
 	Waits      common.Waits       `json:"waits,omitempty"`
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
@@ -110,6 +111,7 @@ func describeObject(object unstructured.Unstructured, trusted accountSet) Object
 		Message:    why,
 		Facts:      factsOf(object),
 		Warning:    warningOf(object),
+		Failure:    failureOf(object),
 		Origins:    origins([]unstructured.Unstructured{object}),
 		Waits:      status.Waits,
 		Conditions: status.Conditions,
@@ -158,6 +160,7 @@ func (o *Object) print(p *view.Printer) {
 	}
 
 	printOperations(p, operationsOf(waits))
+	o.Failure.print(p, "")
 	p.Field(view.Yellow, "Warning", o.Warning)
 	for _, fact := range o.Facts {
 		p.Field(view.Plain, fact.Name, fact.Value)

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// maxProblems limits the problems that are printed per kind.
+// maxProblems limits the failing consumers, and the origins of each kind, that are printed.
 const maxProblems = 5
 
 var healthColors = map[Health]view.Color{
@@ -57,63 +57,34 @@ func (r *Report) Print(p *view.Printer) {
 		p.Table(rows)
 	}
 
+	r.printProblems(p)
 	for _, kind := range r.Resources {
-		kind.printProblems(p)
 		for _, origin := range kind.Origins[:min(len(kind.Origins), maxProblems)] {
 			p.Field(view.Plain, "Replicates", kind.Kind+" "+origin)
 		}
 	}
-	if len(r.Denied) > 0 {
-		p.Heading("Not shown, because RBAC denies access: " + msgfmt.Names(r.Denied))
+
+	denied := r.Denied
+	if r.OnlyNamespace != "" {
+		denied = append([]string{"namespaces other than " + r.OnlyNamespace}, denied...)
+	}
+	if len(denied) > 0 {
+		p.Heading("Not shown, because RBAC denies access: " + msgfmt.Names(denied))
 	}
 }
 
-func (r Resources) printProblems(p *view.Printer) {
-	problems := mergeProblems(r.Problems)
-	for _, problem := range problems[:min(len(problems), maxProblems)] {
-		color := view.Yellow
-		label := "Not ready"
-		if wait.NeedsUser(problem.Waits) {
-			color = view.Red
-			label = "Action needed"
-		} else if problem.Ready {
-			label = "Warning"
-		}
-		p.Field(color, label, r.Kind+" "+problem.Name+": "+problem.Message)
-		for _, w := range problem.Waits {
-			p.Field(view.Cyan, "Position", describeWork(w))
-		}
-		printRemedies(p, remediesOf(problem.Waits))
-	}
-
-	if len(problems) > maxProblems {
-		p.Field(view.Plain, "", fmt.Sprintf("and %d more; -o yaml lists all", len(problems)-maxProblems))
-	}
-}
-
-// mergeProblems states once what several objects have in common. Those that need the user come first.
-func mergeProblems(problems []Problem) []Problem {
-	var urgent, others []Problem
+// mergeProblems states once what several members have in common.
+func mergeProblems(problems []Problem) (merged []Problem) {
 	names := map[string][]string{}
-	key := func(p Problem) string {
-		return fmt.Sprint(p.Ready, p.Message, wait.NeedsUser(p.Waits), remediesOf(p.Waits))
-	}
-
 	for _, problem := range problems {
-		names[key(problem)] = append(names[key(problem)], problem.Name)
-		switch {
-		case len(names[key(problem)]) > 1:
-			// An earlier object with the same problem stands for this one.
-		case wait.NeedsUser(problem.Waits):
-			urgent = append(urgent, problem)
-		default:
-			others = append(others, problem)
+		names[problem.Message] = append(names[problem.Message], problem.Name)
+		if len(names[problem.Message]) == 1 {
+			merged = append(merged, problem)
 		}
 	}
 
-	merged := slices.Concat(urgent, others)
 	for i, problem := range merged {
-		merged[i].Name = msgfmt.Names(names[key(problem)])
+		merged[i].Name = msgfmt.Names(names[problem.Message])
 	}
 	return merged
 }

@@ -49,6 +49,10 @@ type Problem struct {
 	Ready   bool         `json:"ready"`
 	Message string       `json:"message"`
 	Waits   common.Waits `json:"waits,omitempty"`
+	// Failure is set for a consumer whose application fails. Message is empty if that is its only problem.
+	Failure *Failure `json:"failure,omitempty"`
+
+	links links
 }
 
 // notCounted are the kinds that appear as clusters, members or backups.
@@ -70,6 +74,7 @@ func (r *Report) AddProblems(ctx context.Context, s *kube.Session) error {
 		return !slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return c.serves(kind.Group) })
 	})
 
+	r.isAboutClusters = true
 	all := newReferences(s)
 	others := map[*Cluster][]string{}
 	trusted := trustedAccounts(ctx, s)
@@ -141,9 +146,11 @@ func count(kind string, objects []unstructured.Unstructured, trusted accountSet)
 
 		causes := lists.FlatMap(operationsOf(waits), func(operation Operation) []string { return operation.Causes })
 		message := cmp.Or(msgfmt.Clauses(causes), why, warningOf(object))
-		if message != "" {
-			found.Problems = append(found.Problems,
-				Problem{Name: client.ObjectKeyFromObject(&object).String(), Ready: why == "", Message: message, Waits: waits})
+		if failure := failureOf(object); message != "" || failure != nil {
+			found.Problems = append(found.Problems, Problem{
+				Name: client.ObjectKeyFromObject(&object).String(), Ready: why == "", Message: message, Waits: waits,
+				Failure: failure, links: linksOf(object),
+			})
 		}
 	}
 	return found

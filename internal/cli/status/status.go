@@ -1,5 +1,5 @@
 // Package status summarizes clusters from their Kubernetes objects. That needs only read access, and works while
-// the servers are down. Only the access lists and the backlog of a single resource come from the servers.
+// the servers are down. Only the access lists and the numbers of a single resource come from the servers.
 package status
 
 import (
@@ -62,6 +62,11 @@ type Report struct {
 	Transfers []Transfer `json:"transfers,omitempty"`
 	// Denied lists the kinds that the user may not read.
 	Denied []string `json:"denied,omitempty"`
+	// OnlyNamespace is set if the user has asked for all namespaces, and may read only this one.
+	OnlyNamespace string `json:"onlyNamespace,omitempty"`
+
+	// isAboutClusters is true if the user has named a cluster. A failing application then needs nothing from them.
+	isAboutClusters bool
 }
 
 // A Cluster is the summary of a GarageCluster, NatsCluster or CephCluster.

@@ -243,15 +243,15 @@ func TestNamedClusterShowsItsOwnResources(t *testing.T) {
 	s := sessionWith(t, objects)
 	for ref, texts := range map[string][]string{
 		"nats/demo": {
-			"NatsStream 1/2", "Not ready NatsStream demo/lost", "Not ready NatsKeyValue demo/kv",
-			"Not ready NatsConsumer demo/reader", "Not ready NatsUser demo/admin", "NatsAccount 3/4",
+			"NatsStream 1/2", "NatsAccount 3/4",
+			"Not ready NatsConsumer demo/reader; NatsKeyValue demo/kv; NatsStream demo/lost; NatsUser demo/admin:",
 			"Not ready NatsAccount demo/never: The account is signed, but was never distributed to a server. No push.",
 			"Warning NatsAccount demo/behind: No push",
 			"!NatsConnection",
 			"not known to use this cluster: NatsAccount shop, NatsStream foreign.", "!Garage",
 		},
 		"garage/garage": {
-			"Not ready GarageBucket demo/photos", "Not ready GarageKey demo/app", "GarageKey 0/1", "!Nats",
+			"Not ready GarageBucket demo/photos; GarageKey demo/app:", "GarageKey 0/1", "!Nats",
 			"Warning GarageBucket demo/full: No room.",
 			"Warning GarageBucket demo/parts: Unfinished multipart uploads use 4", "!demo/tidy", "so check there for",
 		},

@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
-	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
@@ -47,8 +46,7 @@ type GarageUse struct {
 	MaxBucketBytes   *int64   `json:"maxBucketBytes,omitempty"`
 	MaxBucketObjects *int64   `json:"maxBucketObjects,omitempty"`
 	Grants           []string `json:"grants,omitempty"`
-	// FromStatus is true if Garage could not be queried, so that the numbers are from the resources' last sync.
-	FromStatus bool `json:"fromStatus,omitempty"`
+	Source
 }
 
 // A garageCluster is a GarageCluster at the end of any connectTo.clusterRef, with the resources that lead to it.
@@ -133,6 +131,7 @@ func (g *garageCluster) read(ctx context.Context) {
 			g.row(resource.Namespace).add(bucket)
 		} else if err != nil && resource.Status.BucketID != "" {
 			last := ptr.Deref(resource.Status.QuotaUsage, v1beta1.QuotaUsage{})
+			g.row(resource.Namespace).include(last.ObservedTime)
 			g.row(resource.Namespace).add(adminapi.Bucket{
 				Objects: ptr.Deref(last.ObjectCount, 0), Bytes: ptr.Deref(last.SizeBytes, 0),
 				UploadBytes: resource.Status.IncompleteUploadBytes,
@@ -152,10 +151,9 @@ func (g *garageCluster) read(ctx context.Context) {
 	})
 	if err == nil {
 		g.addUndeclared(ctx, buckets, keys, granted)
-	} else if g.selects(g.key.Namespace) || g.rows[g.Session.Namespace] != nil || !kube.IsDenied(err) {
-		g.fail("GarageCluster "+g.key.String(), err)
 	}
 
+	isUsed := g.selects(g.key.Namespace) || g.rows[g.Session.Namespace] != nil
 	for _, namespace := range lists.Unique(slices.AppendSeq(granted, maps.Keys(g.rows))) {
 		row := g.row(namespace)
 		row.FromStatus = err != nil
@@ -163,7 +161,11 @@ func (g *garageCluster) read(ctx context.Context) {
 		hasAnything := row.Buckets.Used+row.Keys.Used > 0 || len(row.Grants) > 0
 		if namespace != "" && hasAnything && g.selects(namespace, g.key.Namespace) {
 			g.report.Garage = append(g.report.Garage, *row)
+			isUsed = true
 		}
+	}
+	if err != nil {
+		g.fail("GarageCluster "+g.key.String(), err, isUsed)
 	}
 }
 
@@ -255,6 +257,11 @@ func (g *garageCluster) addLimits(ctx context.Context, row *GarageUse, grants []
 		}
 	}
 
+	if !catalog.Sees[v1beta1.GarageReferenceGrant](ctx, g.Catalog, g.key.Namespace) {
+		limits = g.recordedLimits(row.Namespace)
+	}
+
+	row.Keys.Limit = limits.Keys
 	if len(row.Grants) > 0 {
 		row.Keys.Limit = cmp.Or(limits.Keys, new(int64(policy.DefaultMaxKeys)))
 	}
@@ -263,6 +270,16 @@ func (g *garageCluster) addLimits(ctx context.Context, row *GarageUse, grants []
 	row.MaxBucketObjects = limits.Quotas.MaxObjects
 	row.Bytes.Limit = product(limits.Buckets, limits.Quotas.MaxSize)
 	row.Objects.Limit = product(limits.Buckets, limits.Quotas.MaxObjects)
+}
+
+// recordedLimits returns the limits in the status of a namespace's buckets, for a team that may not read its grants.
+func (g *garageCluster) recordedLimits(namespace string) (limits policy.Limits) {
+	for _, bucket := range g.buckets {
+		if recorded := bucket.Status.GrantLimits; recorded != nil && bucket.Namespace == namespace {
+			limits = limits.With(*recorded)
+		}
+	}
+	return limits
 }
 
 // product returns nil if a factor is nil or the result is too large.

@@ -9,16 +9,16 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/deadletters"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 )
 
@@ -32,8 +32,7 @@ type JetStreamUse struct {
 	Messages int64 `json:"messages"`
 	// Bytes is the size of one replica.
 	Bytes int64 `json:"bytes"`
-	// FromStatus is true if the servers could not be queried, so that the numbers are from the resources' last sync.
-	FromStatus bool `json:"fromStatus,omitempty"`
+	Source
 }
 
 // A natsReader assigns the streams on the servers to their resources.
@@ -51,6 +50,8 @@ type natsReader struct {
 	// installations caches installationFor by namespace, and accountIDs caches the account of each NatsConnection.
 	installations map[string]installation
 	accountIDs    map[client.ObjectKey]string
+	// lists has the NatsConsumers by the name of their list of dead letters. It is read on first use.
+	lists map[string][]*natsjetstream.NatsConsumer
 }
 
 func newNATSReader(ctx context.Context, r reader) *natsReader {
@@ -108,7 +109,7 @@ func (n *natsReader) queryAll(ctx context.Context) (complete []*natscluster.Nats
 		if err == nil {
 			complete = append(complete, cluster)
 		} else {
-			n.fail("NatsCluster "+client.ObjectKeyFromObject(cluster).String(), err)
+			n.fail("NatsCluster "+client.ObjectKeyFromObject(cluster).String(), err, n.isUsed(ctx, cluster))
 		}
 		if !kube.IsDenied(err) {
 			reached = append(reached, cluster)
@@ -150,7 +151,7 @@ func (n *natsReader) addConnection(ctx context.Context, connection *natsv1beta1.
 	account, err := n.queryConnection(ctx, connection)
 	n.answered[key] = err == nil
 	if err != nil && (isUsed || account != nil) {
-		n.fail("NatsConnection "+key.String(), err)
+		n.fail("NatsConnection "+key.String(), err, true /* isUsed */)
 	}
 	if account != nil && !slices.ContainsFunc(n.stored, account.isSameAs) {
 		n.stored = append(n.stored, account)
@@ -184,9 +185,12 @@ func (n *natsReader) addAccount(ctx context.Context, stored *storedAccount, acco
 	for _, stream := range stored.streams {
 		identity, isMarked := owner.Parse(stream.identity)
 		namespace := cmp.Or(identity.Namespace, account.Namespace)
-		declared := lists.Find(n.byName[stream.name], stream.belongsTo)
+		declared := n.consumerWithList(ctx, stored, stream.name)
+		if own := lists.Find(n.byName[stream.name], stream.belongsTo); own != nil {
+			declared = own.Object
+		}
 		if declared != nil {
-			namespace = declared.Object.GetNamespace()
+			namespace = declared.GetNamespace()
 		}
 		if !isSelected && !n.selects(namespace) {
 			continue
@@ -263,6 +267,8 @@ func (s *storedStream) origin(own installation) string {
 	switch {
 	case strings.HasPrefix(s.name, "$MQTT_"):
 		return "the servers keep it for MQTT clients"
+	case !isMarked && strings.HasPrefix(s.name, deadletters.NamePrefix):
+		return "dead letters that a NatsConsumer has left"
 	case !isMarked:
 		return originUnmanaged
 	case identity.ID != own.id || own.isElsewhere(s.ownerCluster):
@@ -271,31 +277,12 @@ func (s *storedStream) origin(own installation) string {
 	return "left by " + identity.Kind + " " + identity.Name
 }
 
-// add counts a stream in the row that has the names in key.
-func (n *natsReader) add(key JetStreamUse, stream *storedStream) {
-	row := cmp.Or(n.rows[key], &key)
+// add counts a stream in the row that has the names in key, and returns that row.
+func (n *natsReader) add(key JetStreamUse, stream *storedStream) *JetStreamUse {
+	row := cmp.Or(n.rows[key], new(key))
 	n.rows[key] = row
 	row.Streams++
 	row.Messages += stream.messages
 	row.Bytes += stream.bytes
-}
-
-// addLastKnown counts the status of the resources whose servers did not answer, or were not queried.
-func (n *natsReader) addLastKnown(ctx context.Context) {
-	for _, declared := range n.resources {
-		key := catalog.ConnectionKey(declared)
-		last := declared.Status.Server
-		namespace := declared.Object.GetNamespace()
-		if n.counted[declared.UID()] || n.answered[key] || last.Created == "" || !n.selects(namespace, key.Namespace) {
-			continue
-		}
-
-		row := JetStreamUse{Namespace: namespace, Cluster: "of NatsConnection " + key.String(), FromStatus: true}
-		connection := catalog.Find[natsv1beta1.NatsConnection](ctx, n.Catalog, key.Namespace, key.Name)
-		if connection != nil {
-			row.Cluster = n.clusterName(ctx, connection)
-		}
-		size := ptr.Deref(last.Bytes, resource.Quantity{})
-		n.add(row, &storedStream{messages: last.Messages, bytes: size.Value()})
-	}
+	return row
 }

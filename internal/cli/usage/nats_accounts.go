@@ -31,6 +31,8 @@ type Account struct {
 	// Removed is true if the account was deleted or removed from the spec, and the servers keep it for its streams.
 	Removed bool `json:"removed,omitempty"`
 	AccountUse
+	// With Source.FromStatus, the use is only that of the visible resources.
+	Source
 
 	// home is the namespace of its NatsCluster or NatsOperator.
 	home string
@@ -124,7 +126,7 @@ func (n *natsReader) describeAccounts(ctx context.Context, complete []*natsclust
 		operator := keyOf(resource.Namespace, resource.Spec.OperatorRef)
 		account := Account{ID: resource.Status.PublicKey, home: operator.Namespace}
 		account.describe(resource)
-		trusts := func(cluster *natscluster.NatsCluster) bool { return n.operatorOf(ctx, cluster) == operator }
+		trusts := func(cluster *natscluster.NatsCluster) bool { return n.OperatorOf(ctx, cluster) == operator }
 		if i := slices.IndexFunc(complete, trusts); i >= 0 {
 			account.Cluster = client.ObjectKeyFromObject(complete[i]).String()
 		}
@@ -161,18 +163,6 @@ func (n *natsReader) describeWithoutResource(ctx context.Context, account *Accou
 			account.Namespace = cmp.Or(deleted.Namespace, operator.Namespace)
 		}
 	}
-}
-
-// operatorOf returns the NatsOperator that a cluster trusts, or the zero value.
-func (r reader) operatorOf(ctx context.Context, cluster *natscluster.NatsCluster) client.ObjectKey {
-	if cluster.Spec.Auth == nil {
-		return client.ObjectKey{}
-	}
-	var trust natsv1beta1.NatsOperatorTrust
-	if err := r.Get(ctx, keyOf(cluster.Namespace, cluster.Spec.Auth.TrustRef), &trust); err != nil {
-		return client.ObjectKey{}
-	}
-	return keyOf(trust.Namespace, trust.Spec.OperatorRef)
 }
 
 func keyOf(namespace string, ref natsv1beta1.ObjectReference) client.ObjectKey {

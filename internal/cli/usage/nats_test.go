@@ -31,7 +31,7 @@ func TestStreamOnAnotherMemberOfASuperclusterIsCounted(t *testing.T) {
 
 	g.Expect(read(nil)).To(gomega.Equal(&Report{}), "a cluster without a gateway has lost the stream")
 	g.Expect(read(&natscluster.Gateway{})).To(gomega.Equal(&Report{JetStream: []JetStreamUse{
-		{Namespace: "team", Cluster: "team/demo", Streams: 1, Messages: 7, FromStatus: true},
+		{Namespace: "team", Cluster: "team/demo", Streams: 1, Messages: 7, Source: Source{FromStatus: true}},
 	}}))
 }
 

@@ -16,13 +16,13 @@ func (r *Report) Print(p *view.Printer) {
 	printTable(p, "JetStream", r.JetStream, JetStreamUse.cells,
 		"NAMESPACE", "CLUSTER", "ACCOUNT", "STREAMS", "MESSAGES", "SIZE", "AS OF")
 	printTable(p, "NATS accounts, with all replicas", r.Accounts, Account.cells,
-		"ACCOUNT", "NAMESPACE", "CLUSTER", "STREAMS", "DISK", "MEMORY")
+		"ACCOUNT", "NAMESPACE", "CLUSTER", "STREAMS", "DISK", "MEMORY", "AS OF")
 	printTable(p, "NATS grants", r.NATSGrants, NATSGrant.cells,
 		"NAMESPACE", "USES", "ACCOUNTS", "USERS", "MAX DISK", "MAX MEMORY", "MAX CONNECTIONS")
 	printTable(p, "Not declared by any resource", r.Undeclared, Undeclared.cells,
 		"TYPE", "NAME", "NAMESPACE", "CLUSTER", "ACCOUNT", "ITEMS", "SIZE", "ORIGIN")
 
-	if len(r.Failures)+len(r.Notes)+len(r.Denied) > 0 {
+	if r.IsIncomplete() || len(r.Notes) > 0 {
 		p.Heading("Incomplete")
 	}
 	for _, failure := range r.Failures {
@@ -31,9 +31,20 @@ func (r *Report) Print(p *view.Printer) {
 	for _, note := range r.Notes {
 		p.Field(view.Plain, "Not shown", note)
 	}
+	if len(r.Unrelated) > 0 {
+		p.Field(view.Plain, "Not checked", "The namespace has no resources in these clusters, which could not be "+
+			"searched for data that it has left behind: "+msgfmt.Names(r.Unrelated)+".")
+	}
+
+	var denied []string
+	if len(r.Unqueried) > 0 {
+		denied = append(denied, "query "+msgfmt.Names(r.Unqueried))
+	}
 	if len(r.Denied) > 0 {
-		p.Field(view.Plain, "Not shown", "RBAC does not let you list these kinds in all namespaces: "+
-			strings.Join(r.Denied, ", ")+".")
+		denied = append(denied, "list these kinds in all namespaces: "+strings.Join(r.Denied, ", "))
+	}
+	if len(denied) > 0 {
+		p.Field(view.Plain, "Not shown", "RBAC does not let you "+strings.Join(denied, ", or ")+".")
 	}
 }
 
@@ -52,13 +63,13 @@ func (u GarageUse) cells() []string {
 	return []string{
 		u.Namespace, u.Cluster, u.Buckets.format(number), u.Keys.format(number), u.Objects.format(number),
 		u.Bytes.format(msgfmt.Size), uploads, optional(u.MaxBucketBytes, msgfmt.Size), msgfmt.Names(u.Grants),
-		asOf(u.FromStatus),
+		u.describeAge(),
 	}
 }
 
 func (u JetStreamUse) cells() []string {
 	return []string{
-		u.Namespace, u.Cluster, u.Account, number(u.Streams), number(u.Messages), msgfmt.Size(u.Bytes), asOf(u.FromStatus),
+		u.Namespace, u.Cluster, u.Account, number(u.Streams), number(u.Messages), msgfmt.Size(u.Bytes), u.describeAge(),
 	}
 }
 
@@ -71,9 +82,12 @@ func (a Account) cells() []string {
 	if a.Cluster == "" {
 		format = func(amount *Amount, unit func(int64) string) string { return "unknown" + amount.formatLimit(unit) }
 	}
+	if a.FromStatus {
+		format = func(amount *Amount, unit func(int64) string) string { return "at least " + amount.format(unit) }
+	}
 	return []string{
 		name, a.Namespace, a.Cluster, format(&a.Streams, number), format(&a.Disk, msgfmt.Size),
-		format(&a.Memory, msgfmt.Size),
+		format(&a.Memory, msgfmt.Size), a.describeAge(),
 	}
 }
 
@@ -116,8 +130,11 @@ func optional(value *int64, unit func(int64) string) string {
 
 func number(n int64) string { return strconv.FormatInt(n, 10) }
 
-func asOf(isFromStatus bool) string {
-	if isFromStatus {
+func (s Source) describeAge() string {
+	switch {
+	case s.ObservedTime != nil:
+		return "last sync, " + view.Age(s.ObservedTime.Time) + " ago"
+	case s.FromStatus:
 		return "last sync"
 	}
 	return ""

@@ -37,7 +37,13 @@ func ReadStreams(ctx context.Context, c *catalog.Catalog) Streams {
 	n := newNATSReader(ctx, reader{Catalog: c, report: &Report{}})
 	n.queryAll(ctx)
 	n.findOwnStreams()
-	found := Streams{reader: n, Problems: slices.Concat(n.report.Failures, n.report.Notes)}
+	found := Streams{reader: n, Problems: slices.Clone(n.report.Failures)}
+	for _, servers := range n.report.Unqueried {
+		found.Problems = append(found.Problems, "RBAC does not let you query "+servers+".")
+	}
+	for _, servers := range n.report.Unrelated {
+		found.Problems = append(found.Problems, "Cannot query "+servers+".")
+	}
 
 	for _, account := range n.stored {
 		for _, stream := range account.streams {

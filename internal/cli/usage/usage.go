@@ -23,8 +23,11 @@ type Report struct {
 	Undeclared []Undeclared   `json:"undeclared"`
 	// Failures describes the servers that did not answer. The totals then lack their data, or have earlier values.
 	Failures []string `json:"failures,omitempty"`
-	// Notes describes the servers that RBAC does not let the user query, and the data that a resource declares but does
-	// not manage yet.
+	// Unqueried names the servers that RBAC does not let the user query.
+	Unqueried []string `json:"unqueried,omitempty"`
+	// Unrelated names the clusters that did not answer, but in which the namespace has no resource.
+	Unrelated []string `json:"unrelated,omitempty"`
+	// Notes describes the data that a resource declares but does not manage yet.
 	Notes []string `json:"notes,omitempty"`
 	// Denied lists the kinds that the user may not list in all namespaces.
 	Denied []string `json:"denied,omitempty"`
@@ -107,11 +110,20 @@ func (r reader) selects(namespaces ...string) bool {
 	return r.Session.Namespace == "" || slices.Contains(namespaces, r.Session.Namespace)
 }
 
-// fail records that something could not be queried.
-func (r reader) fail(what string, err error) {
-	if kube.IsDenied(err) {
-		r.report.Notes = append(r.report.Notes, catalog.Explain(what, err))
-	} else {
+// IsIncomplete reports whether something could not be read.
+func (r *Report) IsIncomplete() bool {
+	return len(r.Failures)+len(r.Unqueried)+len(r.Unrelated)+len(r.Denied) > 0
+}
+
+// fail records that something could not be queried. isUsed is false if the selected namespace has no resource there.
+// It may still have left data behind.
+func (r reader) fail(what string, err error, isUsed bool) {
+	switch {
+	case !isUsed:
+		r.report.Unrelated = append(r.report.Unrelated, what)
+	case kube.IsDenied(err):
+		r.report.Unqueried = append(r.report.Unqueried, what)
+	default:
 		r.report.Failures = append(r.report.Failures, catalog.Explain(what, err))
 	}
 }

@@ -3,12 +3,9 @@
 package tasks_test
 
 import (
-	"context"
-	"net"
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/onsi/gomega"
 
@@ -27,13 +24,9 @@ func TestGuideGivesAnApplicationABucket(t *testing.T) {
 	f.Cleanup(func() { _, _ = f.Try("kubectl delete namespace photos --timeout=3m") }) // while its cluster still runs
 	f.follow("Create a bucket and a key")
 
-	commands := f.page.Section("Upload a file with the AWS CLI").Commands()
-	f.Run(commands[0] + " &")
-	f.Eventually(func() error { return dialLocally(f.Context(), "3900") }, time.Minute, time.Second).
-		Should(gomega.Succeed())
-	f.Expect(f.Run(commands[1])).To(gomega.HaveSuffix("hello\n"))
+	f.Expect(f.follow("Upload a file with the AWS CLI")).To(gomega.HaveSuffix("hello\n"))
 
-	denied, err := f.Try("aws s3 ls s3://data")
+	denied, err := f.Try("kubectl holdfast run -n photos garagekey/s3 -- aws s3 ls s3://data")
 	f.Expect(err).To(gomega.HaveOccurred())
 	f.Expect(denied).To(gomega.ContainSubstring("AccessDenied"))
 	f.Expect(f.Run(`kubectl get secret -n photos s3 -o jsonpath='{.data.AWS_ENDPOINT_URL}' | base64 -d`)).
@@ -42,12 +35,4 @@ func TestGuideGivesAnApplicationABucket(t *testing.T) {
 	after := f.inventoryOfGarage()
 	f.Expect(after).To(gomega.HaveKey("garage/bucket/photos/hello.txt/object"))
 	f.Expect(inventory.Diff(before, after)).NotTo(gomega.MatchRegexp(`(?m)^(missing|changed) `))
-}
-
-func dialLocally(ctx context.Context, port string) error {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort("127.0.0.1", port))
-	if err != nil {
-		return err
-	}
-	return conn.Close()
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/onsi/gomega"
@@ -16,7 +15,6 @@ import (
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/support/inventory"
 	"github.com/holdfast-dev/holdfast/test/support/must"
-	"github.com/holdfast-dev/holdfast/test/support/ports"
 )
 
 func TestConnectAnApplicationToNATS(t *testing.T) {
@@ -34,13 +32,12 @@ func TestConnectAnApplicationToNATS(t *testing.T) {
 
 	f.save("billing.yaml", "Create the login, stream, consumer and bucket")
 	f.follow("Create the login, stream, consumer and bucket")
-	f.forwardClientPort("demo")
 	output := f.follow("Check the result")
 
 	f.Expect(output).To(gomega.ContainSubstring("Stored in Stream: invoices Sequence: 1"))
 	f.Expect(output).To(gomega.ContainSubstring("invoice 1\n\nAcknowledged message"))
 	f.Expect(output).To(gomega.MatchRegexp(`(\nEUR){2}$`))
-	refusal, err := f.Try("nats stream purge invoices --force")
+	refusal, err := f.Try("kubectl holdfast run -n billing natsuser/app -- nats stream purge invoices --force")
 	f.Expect(err).To(gomega.HaveOccurred())
 	f.Expect(refusal).To(gomega.ContainSubstring(`Permissions Violation for Publish to "$JS.API.STREAM.PURGE.invoices"`))
 
@@ -52,22 +49,13 @@ func TestConnectAnApplicationToNATS(t *testing.T) {
 	f.Expect(inventory.Diff(before, f.inventoryOfNATS(neighbour))).To(gomega.BeEmpty())
 }
 
-// forwardClientPort is the reader's second terminal. It listens on an address of its own, which it gives to "nats".
-func (f *fixture) forwardClientPort(cluster string) {
-	f.Helper()
-	host := ports.Host()
-	f.Run(fmt.Sprintf("kubectl port-forward --address %s svc/%s 4222 > forward.log 2>&1 &", host, cluster))
-	f.Run("export NATS_URL=nats://" + host + ":4222")
-	f.Eventually(os.ReadFile, time.Minute).WithArguments(filepath.Join(f.Dir, "forward.log")).
-		Should(gomega.ContainSubstring("Forwarding from"))
-}
-
 // expectBillingWorks connects to the Service with the page's options for nats.go, and processes invoices.
 func (f *fixture) expectBillingWorks() {
 	f.Helper()
 	const invoices = 200
 	ctx := f.Context()
-	js := f.connect(nats.UserCredentials(filepath.Join(f.Dir, "app.creds")), nats.CustomInboxPrefix("_INBOX_app"))
+	credentials := f.Run(`kubectl get secret app-creds -n billing -o jsonpath='{.data.user\.creds}' | base64 -d`)
+	js := f.connect(nats.UserCredentialBytes([]byte(credentials)), nats.CustomInboxPrefix("_INBOX_app"))
 	mailer := must.Return(js.Consumer(ctx, "invoices", "mailer"))(f)
 	settings := must.Return(js.KeyValue(ctx, "settings"))(f)
 

@@ -44,10 +44,10 @@ func (f *fixture) connectToExternalCluster(size int) jetstream.JetStream {
 	return js
 }
 
-func (f *fixture) connectTo(server *realnats.Server) jetstream.JetStream {
+func (f *fixture) connectTo(server *realnats.Server, options ...nats.Option) jetstream.JetStream {
 	var conn *nats.Conn
 	f.Eventually(func() (err error) {
-		conn, err = nats.Connect(server.Client)
+		conn, err = nats.Connect(server.Client, options...)
 		return err
 	}).Should(gomega.Succeed())
 	f.Cleanup(conn.Close)

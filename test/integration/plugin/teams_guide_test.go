@@ -139,6 +139,9 @@ func (g *teamsGuide) expectPageWorks(login func() nats.Option) {
 	g.runUntil("Delete a team's namespace")
 	g.Eventually(put).Should(gomega.MatchError(gomega.ContainSubstring("403 Forbidden")))
 	g.Eventually(conn.IsClosed).Should(gomega.BeTrue())
+	g.Eventually(func() []string { return strings.Split(g.run("status -n "+guideTeam).String(), "Next") }, 3*time.Minute).
+		Should(gomega.And(gomega.HaveLen(3), gomega.ContainElement(gomega.ContainSubstring("NatsConsumer "+guideTeam))),
+			"one remedy for Garage, and one for NATS")
 
 	g.runUntil("Delete a former team's data")
 	_, err = nats.Connect(g.server(), credentials, nats.Timeout(time.Minute))

@@ -177,7 +177,7 @@ func TestAccessAndUsageOfStaticAccounts(t *testing.T) {
 
 	f.unreachable.Store(true)
 	f.expect("usage -A", cli.ExitUnknown, "last sync", "Cannot query NatsCluster")
-	f.expect("status natsconsumer/worker", 0, "Backlog Unknown.")
+	f.expect("status natsconsumer/worker", 0, "not delivered yet", "As of", "Cannot query the consumer")
 	f.expect("status natsstream/orders", 0, "static user "+f.Namespace+" admin", "The subjects are those of the spec")
 	f.unreachable.Store(false)
 
