@@ -113,19 +113,22 @@ func Expired(copies []Copy, policy task.Retention, now time.Time) (expired []str
 		}
 	}
 
-	spare := spareCopy(covered, expired)
-	return slices.DeleteFunc(expired, func(run string) bool { return run == spare }), held
+	// A held copy can be months old, so it does not replace the spare of the copies that the policy keeps.
+	spares := []string{
+		spareCopy(covered, func(run string) bool { return kept[run] }),
+		spareCopy(covered, func(run string) bool { return kept[run] || held[run] != "" }),
+	}
+	return slices.DeleteFunc(expired, func(run string) bool { return slices.Contains(spares, run) }), held
 }
 
-// spareCopy returns the newest expired copy of another chain, if several verified copies remain and all belong to one.
+// spareCopy returns the newest copy of another chain, if several verified copies remain and all belong to one.
 // Otherwise one damaged file would destroy them all.
-func spareCopy(newestFirst []Copy, expired []string) string {
+func spareCopy(newestFirst []Copy, remains func(run string) bool) string {
 	var remaining, others []Copy
 	for _, c := range onlyFinished(onlyVerified(newestFirst)) {
-		_, isExpired := slices.BinarySearch(expired, c.Run)
 		switch {
 		case c.Chain == "":
-		case !isExpired:
+		case remains(c.Run):
 			remaining = append(remaining, c)
 		case !c.Released:
 			others = append(others, c)

@@ -25,7 +25,7 @@ func daily(words string) (copies []Copy) {
 	all := strings.Fields(words)
 	for i, word := range all {
 		has := func(mark string) bool { return strings.Contains(word, mark) }
-		weight, _ := strconv.ParseInt(strings.TrimRight(word, "?!~^*xvsu_dAB"), 10, 64)
+		weight, _ := strconv.ParseInt(strings.TrimRight(word, "?!~^*xvsu_dABC"), 10, 64)
 		copies = append(copies, Copy{
 			Run: string(rune('a' + i)), Started: now.Add(-time.Duration(len(all)-1-i) * day), Weight: weight,
 			Verified: !has("?"), Pinned: has("!"), Released: has("^"), Absent: has("-"),
@@ -114,6 +114,8 @@ func TestExpired(t *testing.T) {
 		"a damaged copy is no spare":          {runs: "5A 5?xA 5B 5B", policy: last(2), expired: "b"},
 		"held copies get a spare":             {runs: "5A 5B 5B - -", policy: last(2)},
 		"the spare goes with them":            {runs: "5A 5^B 5^B - -", policy: last(2), expired: "abc"},
+		"an old held copy is no spare":        {runs: "500A 5B 5B 5C 5C", policy: last(2), expired: "b"},
+		"a held copy can be the spare":        {runs: "5A 500B 5C 5C", policy: last(2), expired: "a"},
 		"the gap is closed":                   {runs: "50 50_ 5", policy: last(1), expired: "ab"},
 		"a gap, then recreated":               {runs: "51 51_ 51_ 5", policy: last(1), expired: "b"},
 		"complete again":                      {runs: "5 5~ 5", policy: last(1), expired: "ab"},
