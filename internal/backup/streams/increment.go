@@ -168,6 +168,9 @@ func (s *capture) storeIncrement(ctx context.Context) error {
 		if err := s.writeIncrement(ctx, change, to); err != nil {
 			return failure.Wrap(task.SourceFailed, err)
 		}
+		if !a.hasInventory() { // a restore could not tell which messages to take from the pieces
+			return fullCopyError("the stream has too many gaps or deleted keys to list")
+		}
 		return s.assess(ctx)
 	}
 	stored, err := s.draft.Write(ctx, s.path(repository.IncrementFile), int64(state.Bytes), write)
