@@ -59,6 +59,9 @@ func (a *agent) inspect(ctx context.Context) error {
 	case a.Moment.IsZero():
 		copies = a.choose(catalog, a.Choice)
 	default:
+		if err := a.dateCopies(ctx, catalog); err != nil {
+			return err
+		}
 		copies = a.chooseAsOf(catalog)
 	}
 	if a.Run != "" && len(copies) == 0 {

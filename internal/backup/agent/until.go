@@ -2,13 +2,42 @@ package agent
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/retention"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
+
+// dateCopies sets Taken for each item's last copy whose run began before the task's Moment, because that run may have
+// read the item afterwards. For a bucket, and in format 2, only the record has that time.
+func (a *agent) dateCopies(ctx context.Context, catalog repository.Catalog) error {
+	begun := slices.DeleteFunc(slices.Clone(catalog), func(run *repository.Run) bool {
+		return run.Started.After(a.Moment)
+	})
+
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(repository.Transfers)
+	for _, c := range begun.Latest() {
+		if !c.Taken.IsZero() {
+			continue
+		}
+		group.Go(func() error {
+			record, err := a.repo.Record(ctx, c.Item)
+			if failure.Reason(err) == task.DestinationFailed { // a damaged record fails only the restore of its item
+				return err
+			}
+			c.Taken = record.Finished
+			return nil
+		})
+	}
+	return group.Wait()
+}
 
 // chooseAsOf is like choose, for the copies from before the task's Moment. A stream also gets the later runs that have
 // its messages up to that time.

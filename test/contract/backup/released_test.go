@@ -87,3 +87,19 @@ func TestReleasedBackupIsPrunedBesideIncrements(t *testing.T) {
 	expectSuccess(t, s.restoreStreams(4, accounts[2], "ORDERS"))
 	expectEqual(t, "messages of the increment", accounts[2].messages("ORDERS"), source.messages("ORDERS"))
 }
+
+func TestReleasedBackupIsRestoredAsOfATime(t *testing.T) {
+	t.Parallel()
+	s, runs := releasedBackup(t)
+	target := startNATS(t, "", 1)[0]
+	inspect := s.task(task.Inspect, 0)
+	inspect.Moment = expectSuccess(t, inspect).Runs[1].Started
+
+	for _, item := range expectSuccess(t, inspect).Items {
+		expectEqual(t, "the run of "+item.Name, item.Run, runName(1))
+	}
+	expectSuccess(t, s.restoreUntil(t, inspect.Moment, target))
+
+	expectEqual(t, "messages", target.messages("ORDERS"), runs[1].Messages["ORDERS"])
+	expectEqual(t, "keys", target.messages("KV_config"), runs[1].Messages["KV_config"])
+}

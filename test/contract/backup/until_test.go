@@ -4,7 +4,9 @@ package backup
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -21,6 +23,9 @@ func (s schedule) restoreUntil(tb testing.TB, until time.Time, into *account) ta
 	inspect.Moment = until
 	restore := s.restoreStreams(0, into)
 	for _, item := range expectSuccess(tb, inspect).Items {
+		if item.Kind != task.Stream {
+			continue
+		}
 		expectEqual(tb, "doubt about "+item.Name, item.Problem, "")
 		restore.NATS[0].Streams = append(restore.NATS[0].Streams,
 			task.Target{Name: item.Name, As: item.Name, Run: item.Run, Later: item.Later, Until: until})
@@ -108,6 +113,33 @@ func TestRestoreAsOfATimeSaysWhatItCannotKnow(t *testing.T) {
 
 	conflict := expectFailure(t, s.restoreUntil(t, time.Now(), source), task.WouldOverwrite, "").Conflicts[0]
 	expectEqual(t, conflict.Problem, strings.Contains(conflict.Problem, "run a backup first"), true)
+}
+
+func TestBucketAsOfATimeIsNotFromARunThatReadItLater(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source := g.bucket("source")
+	source.put("key", "good")
+	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
+	s.expectVerifiedBackup(t, 1)
+
+	moments := make(chan time.Time, 1)
+	spoil := sync.OnceFunc(func() {
+		moments <- time.Now()
+		source.put("key", "garbage")
+	})
+	g.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
+		if r.URL.Query().Has("list-type") {
+			spoil()
+		}
+		forward()
+	}, func() { s.expectVerifiedBackup(t, 2) })
+
+	inspect := s.task(task.Inspect, 0)
+	inspect.Moment = <-moments
+	expectEqual(t, "copies during the run", copies(expectSuccess(t, inspect).Items), []string{"source@1"})
+	inspect.Moment = time.Now()
+	expectEqual(t, "copies after the run", copies(expectSuccess(t, inspect).Items), []string{"source@2"})
 }
 
 // restoreEntries returns the restore of some keys of the bucket "busy".
