@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/progress"
 )
 
 // An Action is a change that the user has yet to confirm.
@@ -74,12 +75,12 @@ func (a *Action) Print(p *view.Printer) {
 }
 
 // Run takes the messages in order, and stops at the first failure. It returns a sentence about the result.
-func (a *Action) Run(ctx context.Context, progress func(done, total int)) (string, error) {
+func (a *Action) Run(ctx context.Context, report func(done, total int)) (string, error) {
 	for i, letter := range a.letters {
 		if err := a.apply(ctx, letter); err != nil {
 			return "", fmt.Errorf("stopped after %d of %d, at message %d: %w", i, len(a.letters), letter.Sequence, err)
 		}
-		progress(i+1, len(a.letters))
+		report(i+1, len(a.letters))
 	}
 	return a.result, nil
 }
@@ -135,6 +136,11 @@ func (c *Consumer) oldestUnacknowledged(ctx context.Context) (*jsapi.Message, er
 	if c.info.AckPending == 0 || oldest == nil || oldest.Sequence > c.info.Delivered.Sequence {
 		return nil, fmt.Errorf("%w: consumer %s awaits no acknowledgement, so no message blocks it",
 			operate.ErrRefused, c.names.Consumer)
+	}
+	if !progress.Read(c.info).IsUnprocessed(progress.Signed(oldest.Sequence)) {
+		return nil, fmt.Errorf("%w: the server may have given up message %d already, and does not report which message "+
+			"is unacknowledged; to make it give up a failing message sooner, set a low spec.maxDeliver",
+			operate.ErrRefused, oldest.Sequence)
 	}
 	return oldest, nil
 }

@@ -152,6 +152,9 @@ func (s *session) inspectStall(ctx context.Context, state *consumerState, now ti
 			stall.OldestSequence = progress.Signed(oldest.Sequence)
 		}
 	}
+	if !reading.IsUnprocessed(stall.OldestSequence) { // the server can also give it up during the stall
+		stall.OldestSequence = 0
+	}
 	s.Status.Consumer.Stall = stall
 
 	if reason, due := state.window.Suspicion(reading); reason == v1beta1.StallRedelivering && due.After(now) {

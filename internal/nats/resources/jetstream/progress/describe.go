@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
@@ -81,6 +82,8 @@ func Remedies(consumer *v1beta1.NatsConsumer) (remedies []common.Remedy) {
 	case stall.OldestSequence > 0:
 		run("Read the message", "show", stall.OldestSequence)
 		run("Correct the application, or skip the message", "skip", stall.OldestSequence)
+	case stall.Reason != "" && ptr.Deref(consumer.Spec.MaxDeliver, 0) > 0:
+		advise("Correct the application, because the server gives up each message after spec.maxDeliver attempts")
 	case stall.Reason != "":
 		run("Correct the application, or skip the oldest message", "skip", 0)
 	}

@@ -33,7 +33,7 @@ func older(a, b int64) int64 { return cmp.Or(min(a, b), a, b) }
 // the redelivered messages that no longer await an acknowledgement are a lower bound that reveals those.
 func CountGivenUp(status v1beta1.ConsumerStatus, r Reading, heard Tally, now time.Time) v1beta1.ConsumerStatus {
 	status = Expire(status, now)
-	if !r.CanGiveUp {
+	if r.MaxDeliver == 0 {
 		return status
 	}
 

@@ -32,12 +32,14 @@ type Reading struct {
 	Pending, Unacknowledged, Redelivered int64
 	// Deliveries counts all attempts. AckFloor counts those up to FloorSequence, until which all are acknowledged.
 	Deliveries, AckFloor, FloorSequence int64
+	// DeliveredSequence is the highest stream sequence that was delivered.
+	DeliveredSequence int64
 	// LastAck and LastDelivery are zero if there was none since the consumer's leader was elected.
 	LastAck, LastDelivery time.Time
 	// HasClient is true if a client is waiting for messages.
 	HasClient, IsPaused bool
-	// CanGiveUp is true if the attempts per message are limited.
-	CanGiveUp bool
+	// MaxDeliver limits the attempts per message, unless it is 0.
+	MaxDeliver int64
 	// Timers is how long the consumer's own settings can explain a lack of acknowledgements.
 	Timers time.Duration
 }
@@ -50,19 +52,20 @@ func Read(consumer *jsapi.Info) Reading {
 	}
 
 	return Reading{
-		Created:        consumer.Created,
-		Pending:        max(consumer.Pending, 0),
-		Unacknowledged: max(consumer.AckPending, 0),
-		Redelivered:    max(consumer.Redelivered, 0),
-		Deliveries:     Signed(consumer.Delivered.Count),
-		AckFloor:       Signed(consumer.AckFloor.Count),
-		FloorSequence:  Signed(consumer.AckFloor.Sequence),
-		LastAck:        consumer.AckFloor.LastActive,
-		LastDelivery:   consumer.Delivered.LastActive,
-		HasClient:      consumer.NumWaiting > 0 || consumer.PushBound,
-		IsPaused:       consumer.Paused,
-		CanGiveUp:      consumer.Config.Int("max_deliver") > 0,
-		Timers:         timers,
+		Created:           consumer.Created,
+		Pending:           max(consumer.Pending, 0),
+		Unacknowledged:    max(consumer.AckPending, 0),
+		Redelivered:       max(consumer.Redelivered, 0),
+		Deliveries:        Signed(consumer.Delivered.Count),
+		AckFloor:          Signed(consumer.AckFloor.Count),
+		FloorSequence:     Signed(consumer.AckFloor.Sequence),
+		DeliveredSequence: Signed(consumer.Delivered.Sequence),
+		LastAck:           consumer.AckFloor.LastActive,
+		LastDelivery:      consumer.Delivered.LastActive,
+		HasClient:         consumer.NumWaiting > 0 || consumer.PushBound,
+		IsPaused:          consumer.Paused,
+		MaxDeliver:        max(consumer.Config.Int("max_deliver"), 0),
+		Timers:            timers,
 	}
 }
 
@@ -71,6 +74,19 @@ func Signed(counter uint64) int64 { return max(int64(counter), 0) }
 
 // Backlog returns the number of messages that the consumer has yet to process.
 func (r Reading) Backlog() int64 { return r.Pending + r.Unacknowledged }
+
+// IsUnprocessed reports whether the consumer certainly still waits for first, its first message after FloorSequence.
+// Giving up a message does not move the floor that the server reports, so first can be a dead letter instead.
+func (r Reading) IsUnprocessed(first int64) bool {
+	isOnlyCandidate := first == r.DeliveredSequence && r.Unacknowledged > 0
+	if first > r.DeliveredSequence || isOnlyCandidate {
+		return true
+	}
+
+	hadAllAttempts := r.MaxDeliver > 0 && r.Deliveries-r.AckFloor >= r.MaxDeliver
+	hasGivenUp := r.Redelivered > r.Unacknowledged // maxDeliver may have been raised since
+	return !hadAllAttempts && !hasGivenUp
+}
 
 // A Window is a period in which a consumer has had a backlog and has acknowledged nothing. The zero value is none.
 type Window struct {

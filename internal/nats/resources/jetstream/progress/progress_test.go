@@ -98,6 +98,31 @@ func TestStallSurvivesARestartAndEndsWithAnAcknowledgement(t *testing.T) {
 	}
 }
 
+func TestMessageThatMayBeGivenUpIsNotNamedAsUnprocessed(t *testing.T) {
+	for name, c := range map[string]struct {
+		reading Reading
+		want    bool
+	}{
+		"not delivered yet":  {reading: Reading{MaxDeliver: 1}, want: true},
+		"unlimited attempts": {reading: Reading{DeliveredSequence: 9, Deliveries: 99, Unacknowledged: 2}, want: true},
+		"attempts are left": {
+			reading: Reading{MaxDeliver: 50, DeliveredSequence: 9, Deliveries: 49, Unacknowledged: 2}, want: true,
+		},
+		"the only one delivered": {
+			reading: Reading{MaxDeliver: 5, DeliveredSequence: 1, Deliveries: 5, Unacknowledged: 1}, want: true,
+		},
+		"the only one was given up": {reading: Reading{MaxDeliver: 5, DeliveredSequence: 1, Deliveries: 5}},
+		"the next one is delivered": {
+			reading: Reading{MaxDeliver: 5, DeliveredSequence: 2, Deliveries: 6, Unacknowledged: 1},
+		},
+		"maxDeliver was removed": {reading: Reading{DeliveredSequence: 2, Unacknowledged: 1, Redelivered: 2}},
+	} {
+		if got := c.reading.IsUnprocessed(1); got != c.want {
+			t.Errorf("%s: IsUnprocessed = %t, want %t", name, got, c.want)
+		}
+	}
+}
+
 func TestEachFailureCountsOnceAndForAnHour(t *testing.T) {
 	var status v1beta1.ConsumerStatus
 	for _, step := range []struct {
@@ -120,7 +145,7 @@ func TestEachFailureCountsOnceAndForAnHour(t *testing.T) {
 		{name: "a further one", minute: 65, reading: Reading{Redelivered: 1}, want: 1},
 		{name: "found too late", minute: 999, reading: Reading{Redelivered: 2, LastDelivery: at(66)}},
 	} {
-		step.reading.CanGiveUp = true
+		step.reading.MaxDeliver = 5
 		status = CountGivenUp(status, step.reading, step.heard, at(step.minute))
 		if status.GivenUp.Messages != step.want {
 			t.Errorf("%s: messages = %d, want %d", step.name, status.GivenUp.Messages, step.want)
