@@ -90,7 +90,7 @@ controller:
     digest: ""
     pullPolicy: IfNotPresent
   # Default Garage image for new GarageClusters that do not set one. Existing clusters keep theirs.
-  garageImage: dxflrs/garage:v2.5.0
+  garageImage: dxflrs/garage:v2.6.0
   leaderElection:
     # Leader election prevents two replicas from writing conflicting layouts.
     enabled: true

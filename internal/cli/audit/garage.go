@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
@@ -38,6 +39,12 @@ var garageChecks = []check[garageCluster]{
 		verdict: Failed,
 		fix: "Let the rollout finish, and exempt the Pods from any admission policy that raises their " +
 			"terminationGracePeriodSeconds.",
+	},
+	{
+		name:    "overwrites",
+		find:    garageCluster.overwrites,
+		verdict: Warning,
+		fix:     risks.UpgradeGarage,
 	},
 	{
 		name:    "coverage",
@@ -98,6 +105,10 @@ func (c garageCluster) gracePeriod(context.Context) (string, error) {
 		keepsPeriod := pod.Labels[v1beta2.LabelTier] != v1beta2.TierGateway && render.EphemeralVolume(pod.Spec) != ""
 		return !keepsPeriod && ptr.Deref(pod.Spec.TerminationGracePeriodSeconds, 0) > render.GracePeriodSeconds
 	})
+}
+
+func (c garageCluster) overwrites(context.Context) (string, error) {
+	return c.checkVersions(risks.OfGarageVersion), nil
 }
 
 func (c garageCluster) persistence(context.Context) (string, error) {

@@ -24,10 +24,10 @@ func TestVersionsOnlyWarn(t *testing.T) {
 		"the tag is newer":    {software: risks.NATS, reported: "2.15.3", image: "nats:2.15.4", security: "foo.>"},
 		"a newer nats-server": {software: risks.NATS, reported: "2.16.0-RC.1", tested: "Unverified"},
 		"a newer major":       {software: risks.NATS, reported: "3.0.0", tested: "3.0 is newer than 2.15"},
-		"a patch of Garage":   {software: risks.Garage, reported: "2.5.9"},
-		"a newer Garage":      {software: risks.Garage, reported: "2.10.0", tested: "Garage 2.10 is newer than 2.5"},
+		"a patch of Garage":   {software: risks.Garage, reported: "2.6.9"},
+		"a newer Garage":      {software: risks.Garage, reported: "2.10.0", tested: "Garage 2.10 is newer than 2.6"},
 		"only a tag": {
-			software: risks.Garage, reported: "git:23647ad", image: "host:5000/garage:v2.6.0@sha256:0", tested: "Garage 2.6",
+			software: risks.Garage, reported: "git:23647ad", image: "host:5000/garage:v2.7.0@sha256:0", tested: "Garage 2.7",
 		},
 		"no version": {software: risks.Garage, image: "garage:edge", security: "unknown", tested: "unknown"},
 	} {
@@ -48,4 +48,18 @@ func TestVersionsOnlyWarn(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestGarageThatLosesOverwrittenObjectsIsToldToUpgrade(t *testing.T) {
+	g := gomega.NewWithT(t)
+	check := only(garageChecks, "overwrites")[0]
+	var c garageCluster
+
+	c.Members = []status.Member{{Name: "old", Version: "2.5.0"}, {Name: "new", Version: "2.6.0"}}
+	result := check.evaluate(t.Context(), c)
+	g.Expect(result.Verdict).To(gomega.Equal(Warning))
+	g.Expect(result.Problem).To(gomega.HaveSuffix("whose overwrite fails. This affects: old."))
+
+	c.Members = c.Members[1:]
+	g.Expect(check.evaluate(t.Context(), c).Verdict).To(gomega.Equal(Passed))
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 )
 
 // A Server is what Holdfast knows about the versions of nats-server or Garage.
@@ -46,7 +48,7 @@ var (
 	}
 	Garage = Server{
 		name:   "Garage",
-		tested: version.MajorMinor(2, 5),
+		tested: version.MajorMinor(2, 6),
 		beyond: "No feature is turned off, but drains, rollouts and verification can stop if Garage has changed its " +
 			"Admin API, its workers or its files. A node cannot return to an earlier minor version.",
 	}
@@ -80,3 +82,14 @@ func (s Server) SecurityDefects(text string) (sentences []string) {
 	}
 	return sentences
 }
+
+// OfGarageVersion returns why to upgrade from a version of Garage. It returns nothing for text that is no version.
+func OfGarageVersion(text string) []string {
+	if parsed, known := adminapi.ParseVersion(text).Get(); !known || parsed.KeepsOverwrittenObjects() {
+		return nil
+	}
+	return []string{"Garage before 2.6 can delete an object whose overwrite fails."}
+}
+
+// UpgradeGarage is the remedy for what OfGarageVersion returns.
+const UpgradeGarage = "To upgrade, set spec.image to Garage 2.6.0 or later."

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -18,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
@@ -79,6 +81,10 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 		c.warnIf(cluster.Status.Conditions, metav1.ConditionUnknown, v1beta2.ConditionFullyReplicated)
 	}
 
+	if c.Health == Healthy && len(c.Waits) == 0 { // otherwise an upgrade would wait, or is in progress
+		c.adviseGarageUpgrade()
+	}
+
 	c.warnOfPressure(condition(cluster.Status.Conditions, v1beta2.ConditionStoragePressure))
 	c.warnIf(cluster.Status.Conditions, metav1.ConditionTrue, v1beta2.ConditionQuorumAtRisk,
 		v1beta2.ConditionPeerUnreachable, v1beta2.ConditionReplicasColocated, v1beta2.ConditionGatewayTombstones)
@@ -89,6 +95,16 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 	c.warnIf(cluster.Status.Conditions, metav1.ConditionFalse, v1beta2.ConditionGatewayConnected,
 		v1beta2.ConditionRemoteClustersHealthy, v1beta2.ConditionFederationConfigured, v1beta2.ConditionPublicEndpointReady)
 	return nil
+}
+
+// adviseGarageUpgrade says why to upgrade the nodes that run in Pods of this cluster.
+func (c *Cluster) adviseGarageUpgrade() {
+	for _, member := range c.Members {
+		if reasons := risks.OfGarageVersion(member.Version); member.Pod != nil && len(reasons) > 0 {
+			c.Warnings = append(c.Warnings, strings.Join(append(reasons, risks.UpgradeGarage), " "))
+			return
+		}
+	}
 }
 
 // describeProgress returns the remaining work and an outlook, or "" if none remains. It omits an estimated end that

@@ -26,7 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 )
 
-const defaultImage = "dxflrs/garage:v2.5.0"
+const defaultImage = "dxflrs/garage:v2.6.0"
 
 // Program is the controllers and the webhook of garage-operator.
 type Program struct {

@@ -197,6 +197,9 @@ func (s System) settings(extra ...string) string {
 	if s.Name == images.Backup {
 		values = append(values, "agent.image.tag="+s.tag)
 	}
+	if s.Name == images.Garage { // the toolbox cannot build the chart's default, which is not published as a crate
+		values = append(values, "controller.garageImage="+images.GarageServer(toolbox.Newest(toolbox.GarageServers)))
+	}
 	for _, key := range slices.Sorted(maps.Keys(s.controllers)) {
 		values = append(values, fmt.Sprintf("%s.enabled=%t", key, s.controllers[key]),
 			key+".image.repository="+s.repositoryOf(key), key+".image.tag="+s.tag)

@@ -156,7 +156,12 @@ func (r rehearsal) expectLifecycle(t *testing.T, program, installSection string)
 	t.Helper()
 	g := gomega.NewWithT(t)
 	env := startCluster(t, "e2e-rehearsal")
-	loadServers(t, env, images.GarageServer(toolbox.Newest(toolbox.GarageServers)))
+	newest := images.GarageServer(toolbox.Newest(toolbox.GarageServers))
+	loadServers(t, env, newest)
+	// The toolbox cannot build the chart's default, which is not published as a crate.
+	standIn, err := images.Retag(t.Context(), env.Box, t.TempDir(), newest, "v2.6.0")
+	must.Succeed(t, err)
+	must.Succeed(t, env.Cluster.LoadImage(t.Context(), standIn))
 	installLocalPath(t, env)
 	r.registry.serveInNodes(t, env.Cluster)
 

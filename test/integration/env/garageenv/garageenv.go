@@ -22,7 +22,9 @@ func StartServer(t env.Test, settings map[string]any) *realgarage.Server {
 // NewProgram returns garage-operator with the given flags. By default, it checks a bucket or key once an hour.
 func NewProgram(tb testing.TB, flags ...string) *garageoperator.Program {
 	tb.Helper()
-	flags = append([]string{"--operator-image=garage-operator", "--drift-period=1h"}, flags...)
+	// The stand-in kubelet has only the versions of Garage that the toolbox can build.
+	const image = "--default-garage-image=dxflrs/garage:v2.5.0"
+	flags = append([]string{image, "--operator-image=garage-operator", "--drift-period=1h"}, flags...)
 	return must.Return(garageoperator.NewProgram(flags))(tb)
 }
 
