@@ -41,5 +41,5 @@ func TestDeletionsCanBeUndone(t *testing.T) {
 		Resync:   time.Minute,
 	})
 
-	installation.Delete(t, mistakes.Count(t, 20))
+	installation.ExpectDeletionsUndone(t, mistakes.Count(t, 20))
 }

@@ -17,6 +17,6 @@ func TestMistakesCanBeUndone(t *testing.T) {
 	tier.Exhaustive(t)
 	installation := mistakes.Install(t, startSite(t))
 
-	t.Run("deletions", func(t *testing.T) { installation.Delete(t, mistakes.Count(t, tier.Scale(4, 70))) })
-	t.Run("edits", func(t *testing.T) { installation.Edit(t, mistakes.Count(t, tier.Scale(4, 100))) })
+	t.Run("deletions", func(t *testing.T) { installation.ExpectDeletionsUndone(t, mistakes.Count(t, tier.Scale(4, 70))) })
+	t.Run("edits", func(t *testing.T) { installation.ExpectEditsUndone(t, mistakes.Count(t, tier.Scale(4, 100))) })
 }

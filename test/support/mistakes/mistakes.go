@@ -94,14 +94,14 @@ func Count(t *testing.T, otherwise int) int {
 	return must.Return(strconv.Atoi(text))(t)
 }
 
-// Delete makes the given number of random deletions, and undoes each.
-func (in *Installation) Delete(t *testing.T, count int) {
+// ExpectDeletionsUndone makes the given number of random deletions, and undoes each.
+func (in *Installation) ExpectDeletionsUndone(t *testing.T, count int) {
 	t.Helper()
 	in.run(t, count, func(number int, random *rand.Rand) mistake { return chooseDeletion(number, random, in.manifests) })
 }
 
-// Edit makes the given number of random edits, and undoes each.
-func (in *Installation) Edit(t *testing.T, count int) {
+// ExpectEditsUndone makes the given number of random edits, and undoes each.
+func (in *Installation) ExpectEditsUndone(t *testing.T, count int) {
 	t.Helper()
 	in.run(t, count, func(_ int, random *rand.Rand) mistake { return chooseEdit(random, in.manifests) })
 }
