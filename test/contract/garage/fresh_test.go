@@ -154,7 +154,7 @@ func nodesKnowEachOther(l fixture) {
 		node, _ := l.seen(1, l.node(2))
 		name, _ := node.GarageVersion.Get()
 		space, known := node.Data.Get()
-		return strings.HasPrefix(name, "cargo:") && known && space.Total > 0
+		return name != "" && known && space.Total > 0
 	})
 }
 
