@@ -169,6 +169,7 @@ func (b *balancer) restrict(snapshot *inventory.Snapshot, evacuating bool) {
 	if len(snapshot.Servers) > b.maxServers {
 		b.maxServers = len(snapshot.Servers)
 		clear(b.tried)
+		clear(b.leaderMoves) // a new server is a new reason to move them
 	}
 
 	for _, g := range snapshot.Groups {

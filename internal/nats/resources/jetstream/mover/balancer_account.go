@@ -134,6 +134,7 @@ func (a *accountScope) assess(_ context.Context, snapshot *inventory.Snapshot, m
 
 	// If the goals of the two balancers conflict, this one stops repeating its moves.
 	leaders, replicas := enabledMoves(system.Spec)
+	leaders = leaders && system.Status.Capabilities.Leader != v1beta1.LeaderNone
 	for _, g := range snapshot.Groups {
 		g.FixedLeader = g.FixedLeader || (leaders && !a.leaderMoves[g.ID].IsZero())
 		g.FixedReplicas = g.FixedReplicas || (replicas && g.Tried)
