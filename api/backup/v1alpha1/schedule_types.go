@@ -130,8 +130,8 @@ type GarageSource struct {
 	ExcludeK2V bool `json:"excludeK2V,omitempty"`
 }
 
-// Retention keeps the copy of a stream or bucket if any rule keeps it. The last verified copy is always kept, and so are
-// those in status.held. If all retained copies of a stream share a file, one older copy stays too.
+// Retention keeps the copy of a stream or bucket if any rule keeps it. The last verified copy is always kept, and so
+// are those in status.held. If all retained copies of a stream share a file, one older copy stays too.
 type Retention struct {
 	// keepLast is the number of verified copies to keep of each stream and bucket.
 	// +optional

@@ -173,8 +173,7 @@ func keep(kept map[string]bool, newestFirst []Copy, policy task.Retention, now t
 		isCounted := (c.Verified || c.WasVerified) && newer < policy.KeepLast
 		isRecent := policy.KeepFor > 0 && now.Sub(c.Started) <= policy.KeepFor
 		day := c.Started.UTC().Format(time.DateOnly)
-		isDaily := !hasDaily[day] && policy.KeepDailyFor > 0 && now.Sub(c.Started) <= policy.KeepDailyFor &&
-			(c.Verified || c.WasVerified) && !c.Unfinished && !c.Absent
+		isDaily := !hasDaily[day] && c.canStandForItsDay(policy, now)
 		if newer == 0 || isCounted || isRecent || isDaily || c.Pinned {
 			kept[c.Run] = true
 		}
@@ -189,6 +188,12 @@ func keep(kept map[string]bool, newestFirst []Copy, policy task.Retention, now t
 			finished++
 		}
 	}
+}
+
+// canStandForItsDay reports whether the policy may keep the copy as that of its day.
+func (c Copy) canStandForItsDay(policy task.Retention, now time.Time) bool {
+	isInPeriod := policy.KeepDailyFor > 0 && now.Sub(c.Started) <= policy.KeepDailyFor
+	return isInPeriod && (c.Verified || c.WasVerified) && !c.Unfinished && !c.Absent
 }
 
 // hold adds the reason for each copy that must outlive the policy. That includes unverified copies from before a loss,

@@ -116,7 +116,8 @@ func (o *Overview) addBuckets(ctx context.Context, c *catalog.Catalog, all copie
 		clusters[key.String()] = key
 	}
 	for _, bucket := range catalog.All[v1beta1.GarageBucket](ctx, c) {
-		if key := clusterOfBucket(ctx, c, bucket); bucket.Status.BucketID != "" {
+		if bucket.Status.BucketID != "" {
+			key := clusterOfBucket(ctx, c, bucket)
 			clusters[key.String()] = key
 		}
 	}

@@ -219,7 +219,9 @@ func (p Planner) previewGarage(
 	if program.HasPools {
 		r.Pools = p.Session.Clientset.Discovery()
 	}
-	c.Client = client.NewDryRunClient(c.Client)                      // this operator has no DryRun flag, and previews by making its writes
+	c.Client = client.NewDryRunClient(
+		c.Client,
+	) // this operator has no DryRun flag, and previews by making its writes
 	if err := p.Session.WireGarage(ctx, r, c, cluster); err != nil { // no member can be reached
 		return preview.Failure(err), nil
 	}

@@ -55,7 +55,7 @@ func (c *Client) key(name string) client.ObjectKey {
 
 // Execute runs the command, passes signals on to it, and returns its exit code.
 func (c *Client) Execute(ctx context.Context, args []string, streams genericiooptions.IOStreams) (int, error) {
-	command := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // running it is the user's request
+	command := exec.CommandContext(ctx, args[0], args[1:]...)
 	command.Env = environment(os.Environ(), c.variables)
 	command.Stdin = streams.In
 	command.Stdout = streams.Out

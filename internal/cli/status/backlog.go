@@ -98,8 +98,8 @@ func (f *Failure) needsUser() bool { return f != nil && f.IsCurrent }
 
 func (f *Failure) remedies() []common.Remedy { return ptr.Deref(f, Failure{}).Next }
 
-// print writes the failure, whose message follows the prefix.
-func (f *Failure) print(p *view.Printer, prefix string) {
+// printAfter writes the failure, whose message follows the prefix.
+func (f *Failure) printAfter(p *view.Printer, prefix string) {
 	switch {
 	case f == nil:
 		return

@@ -169,13 +169,8 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 	isUnreadyHandle := cluster.IsHandle() &&
 		!meta.IsStatusConditionTrue(cluster.Status.Conditions, v1beta2.ConditionManagementHandleReady)
 	switch {
-	case cluster.IsRetiring() && cluster.Status.SiteRetirement.CompletedAt != nil:
-		c.Health = Retired
-		c.Summary = "the site has left its federation and stores no data, so it can be deleted"
-		return
-	case cluster.IsRetiring(): // its nodes leave the S3 Service at the start
-		c.Health = Changing
-		c.Summary = "the site is retiring, so clients must use another site"
+	case cluster.IsRetiring():
+		c.setRetirement(cluster.Status.SiteRetirement)
 		return
 	case cluster.Status.FactorMigration.Offline(): // the nodes can be healthy, but are kept out of the S3 Service
 		c.Health = Unavailable
@@ -204,6 +199,17 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 	}
 
 	c.setGarageService(cluster)
+}
+
+// setRetirement describes a site that leaves its federation. Its nodes leave the S3 Service at the start.
+func (c *Cluster) setRetirement(retirement *v1beta2.SiteRetirement) {
+	if retirement.CompletedAt == nil {
+		c.Health = Changing
+		c.Summary = "the site is retiring, so clients must use another site"
+		return
+	}
+	c.Health = Retired
+	c.Summary = "the site has left its federation and stores no data, so it can be deleted"
 }
 
 // setGarageService says whether clients can work, and how well the data is replicated. status.health must be set.

@@ -123,7 +123,8 @@ func causesOf(resources []Resources) []*cause {
 			causes = append(causes, byKey[key])
 		}
 
-		if c := byKey[key]; root == problem {
+		c := byKey[key]
+		if root == problem {
 			c.direct = append(c.direct, problem)
 		} else {
 			c.indirect = append(c.indirect, problem)
@@ -213,7 +214,7 @@ func (r *Report) printProblems(p *view.Printer) {
 	failing = slices.Concat(lists.Filter(failing, func(p Problem) bool { return p.Failure.IsCurrent }),
 		lists.Filter(failing, func(p Problem) bool { return !p.Failure.IsCurrent }))
 	for _, problem := range failing[:min(len(failing), maxProblems)] {
-		problem.Failure.print(p, natsjetstream.KindNatsConsumer+" "+problem.Name+": ")
+		problem.Failure.printAfter(p, natsjetstream.KindNatsConsumer+" "+problem.Name+": ")
 	}
 
 	if more := max(len(causes)-maxCauses, 0) + max(len(failing)-maxProblems, 0); more > 0 {

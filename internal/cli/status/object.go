@@ -160,7 +160,7 @@ func (o *Object) print(p *view.Printer) {
 	}
 
 	printOperations(p, operationsOf(waits))
-	o.Failure.print(p, "")
+	o.Failure.printAfter(p, "")
 	p.Field(view.Yellow, "Warning", o.Warning)
 	for _, fact := range o.Facts {
 		p.Field(view.Plain, fact.Name, fact.Value)

@@ -69,7 +69,8 @@ func TestCancelledOverwritesLoseObjectsOnlyBeforeTheFix(t *testing.T) {
 	}
 }
 
-// An interruption ends the overwrites on the first node, which wait for its frozen peers. cancel disconnects the clients.
+// An interruption ends the overwrites on the first node, which wait for its frozen peers. cancel disconnects the
+// clients.
 type interruption func(l fixture, node *realgarage.Server, cancel func()) (hasStopped bool)
 
 // stopWithin stops the node with a grace period.

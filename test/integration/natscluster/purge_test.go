@@ -25,6 +25,7 @@ func TestPurgedMessagesThatACrashBringsBackAreRemoved(t *testing.T) {
 }
 
 func expectPurgeToHold(t *testing.T, isObserved bool) {
+	t.Helper()
 	const published, kept, later = 100, 10, 5
 	controller := controllerOptions{storeCheckImage: "controller:1"}
 	if isObserved {

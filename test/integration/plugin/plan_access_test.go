@@ -177,8 +177,11 @@ func TestPlanBlocksValuesThatTheAPIServerRejectsInRenderedObjects(t *testing.T) 
 	f.expect(f.planOf(nats+garage), 0)
 	f.expect(f.planOf(withSpec(nats, "podTemplate: {spec: {dnsConfig: {nameservers: [dns]}}}")), cli.ExitNo,
 		"would reject the Pods: spec.dnsConfig.nameservers[0]")
-	f.expect(f.planOf(withSpec(nats, "service: {type: LoadBalancer, loadBalancerClass: 'a b'}, exposeWithoutLogins: true")),
-		cli.ExitNo, "loadBalancerClass")
+	f.expect(
+		f.planOf(withSpec(nats, "service: {type: LoadBalancer, loadBalancerClass: 'a b'}, exposeWithoutLogins: true")),
+		cli.ExitNo,
+		"loadBalancerClass",
+	)
 	f.expect(f.planOf(withPodField("tolerations: [{key: a, operator: Exist}]")), cli.ExitNo, "tolerations[0].operator")
 	f.expect(f.planOf(withPodField("securityContext: {runAsUser: 0}")), cli.ExitNo, "Pod Security Standard")
 }

@@ -46,10 +46,10 @@ func (a Admin) FindClosedS3Ports(ctx context.Context, nodes Nodes) {
 }
 
 // KeepClosedS3Ports copies S3Closed from an earlier reading of the nodes, where the same process is still unready.
-func (nodes Nodes) KeepClosedS3Ports(earlier Nodes) {
-	for i, node := range nodes {
+func (n Nodes) KeepClosedS3Ports(earlier Nodes) {
+	for i, node := range n {
 		if before, _ := earlier.Get(node.Name()); before.S3Closed {
-			nodes[i].S3Closed = node.runsUnready() && node.runs(Process{PodUID: before.Pod.UID, Restarts: before.Restarts()})
+			n[i].S3Closed = node.runsUnready() && node.runs(Process{PodUID: before.Pod.UID, Restarts: before.Restarts()})
 		}
 	}
 }

@@ -37,7 +37,8 @@ func unreadyPod(after time.Duration) *corev1.Pod {
 				LastTransitionTime: metav1.NewTime(started.Add(after)),
 			}},
 			ContainerStatuses: []corev1.ContainerStatus{{
-				Name: render.ContainerGarage, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: started}},
+				Name:  render.ContainerGarage,
+				State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: started}},
 			}},
 		},
 	}

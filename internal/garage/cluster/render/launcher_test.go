@@ -81,14 +81,16 @@ func TestLauncherChangesOnlyWithARestartOrAFailure(t *testing.T) {
 	}{
 		"from before the launcher": {runs: "", want: ""},
 		"operator upgraded":        {runs: "operator:1", want: "operator:1"},
-		"Pod evicted":              {runs: "operator:1", change: func(d *render.Deployed) { d.Pod = nil }, want: "operator:1"},
-		"edit reverted":            {runs: "", change: func(d *render.Deployed) { outdate(d.Template) }, want: ""},
-		"restart requested":        {runs: "", change: requestRestart, want: current},
-		"S3 port closed":           {runs: "", change: func(d *render.Deployed) { d.Restarts = true }, want: current},
-		"old image is gone":        {runs: "operator:1", change: failPull, want: current},
-		"cannot be pulled":         {runs: current, change: failPull, want: ""},
-		"first pull failed":        {runs: current, change: failPullOnce, want: current},
-		"cannot be executed":       {runs: current, change: cannotExecute, want: ""},
+		"Pod evicted": {
+			runs: "operator:1", change: func(d *render.Deployed) { d.Pod = nil }, want: "operator:1",
+		},
+		"edit reverted":      {runs: "", change: func(d *render.Deployed) { outdate(d.Template) }, want: ""},
+		"restart requested":  {runs: "", change: requestRestart, want: current},
+		"S3 port closed":     {runs: "", change: func(d *render.Deployed) { d.Restarts = true }, want: current},
+		"old image is gone":  {runs: "operator:1", change: failPull, want: current},
+		"cannot be pulled":   {runs: current, change: failPull, want: ""},
+		"first pull failed":  {runs: current, change: failPullOnce, want: current},
+		"cannot be executed": {runs: current, change: cannotExecute, want: ""},
 		"spec edited": {
 			runs: "",
 			change: func(d *render.Deployed) {

@@ -114,7 +114,8 @@ func (r *reconciliation) noteFailure(out outcome.Outcome) {
 // noteError reports that access could not be ended, even if the error may pass. The next poll tries again. A preview
 // knows the reason for the block without that.
 func (r *reconciliation) noteError(err error) {
-	if failed := step.Fail(r.cluster, err); !r.env.DryRun {
+	if !r.env.DryRun {
+		failed := step.Fail(r.cluster, err)
 		r.report.Failure = step.First(r.report.Failure, step.First(failed.Waits...), failed.Outage)
 	}
 }

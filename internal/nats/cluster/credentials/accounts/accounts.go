@@ -174,7 +174,7 @@ func (e *Edit) complete(snap observe.Snapshot, applied *v1beta1.StaticAuth) wait
 func Apply(ctx context.Context, env step.Env, snap observe.Snapshot, edit Edit) (result Result, err error) {
 	isBlocked := edit.live == nil
 	if edit.Conflict != nil || (isBlocked && !isInUse(snap)) {
-		return result, nil
+		return result, nil //nolint:nilerr // the step that has found the conflict reports it
 	}
 	if isBlocked {
 		edit, result, err = restrict(ctx, env, snap)

@@ -52,7 +52,8 @@ func (h *history) noteStops(snap observe.Snapshot) {
 	}
 }
 
-// noteRestarts records the replicas whose process has changed. It must precede noteChanges, which updates the sightings.
+// noteRestarts records the replicas whose process has changed. It must precede noteChanges, which updates the
+// sightings.
 func (h *history) noteRestarts(g replicas.Group, snap observe.Snapshot, now time.Time) {
 	if g.Agrees() { // the counts of a replica that is still replaying can agree by chance
 		maps.DeleteFunc(h.restarts, func(_ string, r restart) bool { return now.Sub(r.at) > confirmTime })

@@ -50,8 +50,8 @@ func (s *session) syncDeadLetters(ctx context.Context) (*jsapi.Info, error) {
 	switch {
 	case err != nil && s.DeadLetters != nil:
 		return nil, s.listProblem(err)
-	case err != nil || (list != nil && !list.IsAuthoritative()): // a list that the spec no longer has leaves Ready alone
-		return nil, nil
+	case err != nil || (list != nil && !list.IsAuthoritative()):
+		return nil, nil //nolint:nilerr // a list that the spec no longer has leaves Ready alone
 	case list == nil:
 		*status = v1beta1.DeadLetterStatus{}
 		return &jsapi.Info{}, nil // it was empty

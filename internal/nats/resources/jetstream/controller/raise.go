@@ -134,7 +134,8 @@ func (s *session) whyNotRaised(
 	}
 
 	raised := lifecycle.WithReplicas(current.Config, lifecycle.DefaultReplicas)
-	if s.checkCopy(current, raised) != nil {
+	isCopySafe := s.checkCopy(current, raised) == nil
+	if !isCopySafe {
 		return "NATS can lose messages when it copies an Interest stream that is in use", nil
 	}
 
