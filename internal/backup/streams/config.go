@@ -26,7 +26,7 @@ func (r *Restore) config(archived object, current *description) object {
 	metadata := r.removeOwner(config)
 	delete(metadata, restoredKey)
 	delete(metadata, metadataIncomplete)
-	delete(metadata, spareKey)
+	delete(metadata, metadataSpare)
 	metadata[restoringKey] = r.ID
 	metadata[metadataCopy] = r.copyID()
 	if r.isRenamed() {

@@ -16,8 +16,8 @@ import (
 // therefore adds a spare replica for the transfer.
 
 const (
-	// spareKey is in the metadata of a stream whose second replica is only a spare.
-	spareKey = "backup.holdfast.dev/spare-replica"
+	// metadataSpare is in the metadata of a stream whose second replica is only a spare.
+	metadataSpare = "backup.holdfast.dev/spare-replica"
 	// spareMessages is the number of messages whose flushes take about as long as the removal of a replica.
 	spareMessages = 5000
 )
@@ -30,7 +30,7 @@ func (c *Client) withSpareReplica(a *archive, config object) object {
 	}
 
 	metadata := maps.Clone(config.child("metadata"))
-	metadata[spareKey] = "true"
+	metadata[metadataSpare] = "true"
 	config = maps.Clone(config)
 	config["metadata"] = map[string]any(metadata)
 	config["num_replicas"] = json.Number("2")
@@ -39,7 +39,7 @@ func (c *Client) withSpareReplica(a *archive, config object) object {
 
 // replicasOf returns the number of replicas without a spare one.
 func replicasOf(config object) int64 {
-	if config.child("metadata")[spareKey] != nil || config["num_replicas"] == 1 {
+	if config.child("metadata")[metadataSpare] != nil || config["num_replicas"] == 1 {
 		return 1
 	}
 	return config.number("num_replicas")
@@ -81,8 +81,8 @@ func (c *Client) removeSpareReplica(ctx context.Context, stream string) error {
 		case err != nil:
 			return err
 		case current == nil || current.isLeaderless():
-		case current.Config.child("metadata")[spareKey] != nil:
-			delete(current.Config.child("metadata"), spareKey)
+		case current.Config.child("metadata")[metadataSpare] != nil:
+			delete(current.Config.child("metadata"), metadataSpare)
 			current.Config["num_replicas"] = 1
 			update := func() error { return c.call(ctx, "STREAM.UPDATE."+stream, current.Config, nil) }
 			if err := patiently(ctx, update); err != nil {

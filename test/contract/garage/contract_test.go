@@ -159,6 +159,10 @@ func TestContractCoversAllCallsAndPitfalls(t *testing.T) {
 	// These two have no endpoint of their own. Rows of GetWorkerVariable and GetBlockInfo run them.
 	called["GetScrub"] = true
 	called["HasBlockReference"] = true
+
+	// The fake has no uploads. These two are tested on real servers in test/integration/backup.
+	called["HasPlainUploads"] = true
+	called["IsUploading"] = true
 	methods := map[string]bool{}
 	for method := range reflect.TypeFor[*adminapi.Client]().Methods() {
 		methods[method.Name] = true
