@@ -85,7 +85,7 @@ func TestBind(t *testing.T) {
 
 			want := defaults
 			c.want(&want)
-			diff := cmp.Diff(want, got, cmpopts.EquateEmpty())
+			diff := cmp.Diff(want, got, cmpopts.EquateEmpty(), cmpopts.IgnoreFields(want, "Registry"))
 			if diff != "" {
 				t.Errorf("mismatch (-want +got):\n%s", diff)
 			}

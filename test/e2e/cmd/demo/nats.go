@@ -36,7 +36,8 @@ const (
 // natsSystem has no exporter, which the demo does not show.
 var natsSystem = framework.NATS().With("jetstream").WithoutExporter()
 
-// tourNATS changes the memory limit, upgrades nats-server while a Kubernetes node loses power, and balances the leaders.
+// tourNATS changes the memory limit, upgrades nats-server while a Kubernetes node loses power, and balances the
+// leaders.
 func tourNATS(ctx context.Context, e *framework.Env) error {
 	if err := e.LoadImages(ctx, images.NATSServer(oldVersion)); err != nil {
 		return err

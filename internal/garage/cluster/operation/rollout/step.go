@@ -43,7 +43,7 @@ func Run(
 	if plan.Action == nil {
 		return plan, outcome.Continue()
 	}
-	if stopped := recreate.WaitOf(countRestart(env, snap, in, *plan.Action)); stopped.Blocks() {
+	if stopped := recreate.WaitOf(countRestart(env, snap, in, *plan.Action, env.Clock.Now())); stopped.Blocks() {
 		plan.Action = nil
 		plan.Journal = snap.RolloutJournal()
 		plan.Gates = wait.Closed(stopped)
@@ -68,7 +68,7 @@ func Run(
 const longRun = 10 * time.Minute
 
 // countRestart fails if the action replaces a Pod a third time for one template, without a request by the user.
-func countRestart(env step.Env, snap observe.Snapshot, in Input, action Action) error {
+func countRestart(env step.Env, snap observe.Snapshot, in Input, action Action, now time.Time) error {
 	node, _ := snap.Nodes.Get(action.Node)
 	isForDrain := slices.ContainsFunc(in.Nodes, func(n Node) bool { return n.Name == action.Node && n.Disconnect })
 	if action.Kind != Replace || isForDrain || node.Pod == nil || node.Workload == nil {
@@ -91,7 +91,7 @@ func countRestart(env step.Env, snap observe.Snapshot, in Input, action Action) 
 	if node.NeedsRestart() {
 		deletion.Why = "it has closed its S3 port"
 		deletion.Fixes = []wait.Remedy{wait.Do("Reduce the number of client connections, or raise the limit of open files")}
-		if env.Clock.Since(node.Pod.CreationTimestamp.Time) > longRun {
+		if now.Sub(node.Pod.CreationTimestamp.Time) > longRun {
 			deletion.Target = node.Pod.UID // starts the count again
 		}
 	}

@@ -251,7 +251,7 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 
 	changed := r.Revision == "" || needsReload(live.Data, f.variants(r.Revision, snap.Known()))
 	history := revisionsIn(live.Data)
-	if changed && history.awaitsSecret(r.Revision, f, env.Clock) {
+	if changed && history.awaitsSecret(r.Revision, f, env.Clock.Now()) {
 		r.Grace = f.logins.postponed()
 		r.Extended = history.extendedBy(f, r.Revision)
 		r.Callout = f.wantedCallout()

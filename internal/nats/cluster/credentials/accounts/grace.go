@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -28,7 +27,7 @@ var gateGrace = wait.Gate{Name: "SecretReturned", Patience: wait.Brief, Reason: 
 
 // awaitsSecret reports whether the present revision must stay, because the servers would restart for f, which only
 // lacks logins whose Secrets have just gone missing. It records since when.
-func (r revisions) awaitsSecret(present string, f file, clock clock.PassiveClock) bool {
+func (r revisions) awaitsSecret(present string, f file, now time.Time) bool {
 	old := r[present]
 	next := f.grant()
 	onlyLacksSecrets := old.Auth != nil && equality.Semantic.DeepEqual(old.Auth, next.Auth) &&
@@ -38,10 +37,10 @@ func (r revisions) awaitsSecret(present string, f file, clock clock.PassiveClock
 	}
 
 	if old.MissingSince.IsZero() {
-		old.MissingSince = metav1.NewTime(clock.Now())
+		old.MissingSince = metav1.NewTime(now)
 		r[present] = old
 	}
-	return clock.Since(old.MissingSince.Time) < secretGrace
+	return now.Sub(old.MissingSince.Time) < secretGrace
 }
 
 // postponed returns the wait for the logins whose end awaitsSecret postpones.

@@ -132,10 +132,10 @@ func TestRestartForAMissingSecretWaitsAMinute(t *testing.T) {
 	} {
 		clock := clocktesting.NewFakePassiveClock(time.Unix(1e9, 0))
 		record := revisions{"r": grantOf(spec, "old")}
-		record.awaitsSecret("r", c.next, clock)
+		record.awaitsSecret("r", c.next, clock.Now())
 		clock.SetTime(clock.Now().Add(c.elapsed))
 
-		if got := record.awaitsSecret("r", c.next, clock); got != c.want {
+		if got := record.awaitsSecret("r", c.next, clock.Now()); got != c.want {
 			t.Errorf("%s: waits = %t, want %t", name, got, c.want)
 		}
 	}
