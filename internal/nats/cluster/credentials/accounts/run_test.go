@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -85,7 +86,7 @@ func running(t *testing.T, accounts, password string) (step.Env, observe.Snapsho
 	}
 
 	env := step.Env{
-		Live: live.Build(), Applier: &apply.Applier{}, DryRun: true,
+		Live: live.Build(), Applier: &apply.Applier{}, DryRun: true, Clock: clock.RealClock{},
 		NATS: &observe.Observer{Cluster: cluster, Monitor: onlyVarz{}},
 	}
 

@@ -36,13 +36,34 @@ type capacityKey struct {
 	pinned string
 }
 
+// maxRaisePause is the longest pause after a refusal, in resync periods.
+const maxRaisePause = 32
+
+// A refusedRaise spaces out the requests to servers that keep refusing, as a cluster of two servers does for good.
+type refusedRaise struct {
+	at    time.Time
+	pause time.Duration
+	// servers is the number of servers that the connection knew.
+	servers int
+}
+
+// holds reports whether another request would be too early. A change of the servers ends the pause.
+func (r refusedRaise) holds(now time.Time, servers int) bool {
+	return servers == r.servers && now.Before(r.at.Add(r.pause))
+}
+
+// again returns the record of a further refusal, which doubles the pause.
+func (r refusedRaise) again(now time.Time, servers int, resync time.Duration) refusedRaise {
+	return refusedRaise{at: now, servers: servers, pause: min(max(2*r.pause, resync), maxRaisePause*resync)}
+}
+
 // raiseReplicas adds the replicas that the observed stream awaits, if it can, and otherwise remembers why not.
 func (s *session) raiseReplicas(ctx context.Context) {
 	if !s.seen.marker.AwaitsReplicas {
 		s.memo.notRaised = ""
 		return
 	}
-	if s.isTransferring() || s.Clock.Now().Before(s.memo.nextRaise) {
+	if s.isTransferring() || s.memo.refusedRaise.holds(s.Clock.Now(), len(s.conn.Servers())) {
 		return
 	}
 
@@ -85,7 +106,7 @@ func (s *session) tryRaise(ctx context.Context, shared *capacity) (err error) {
 
 	info, err := s.api.Update(ctx, current.Name(), lifecycle.WithReplicas(current.Config, lifecycle.DefaultReplicas))
 	if jswire.IsRefused(err) {
-		s.memo.nextRaise = s.Clock.Now().Add(s.ResyncPeriod)
+		s.memo.refusedRaise = s.memo.refusedRaise.again(s.Clock.Now(), len(s.conn.Servers()), s.ResyncPeriod)
 		if !jsapi.IsTooFewMembers(err) {
 			s.memo.notRaised = "the servers refuse more: " + err.Error()
 		}

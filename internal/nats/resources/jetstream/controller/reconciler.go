@@ -94,10 +94,10 @@ type memo struct {
 	disconnected time.Time
 	// leaderless is when the object was first seen without a leader, or zero if it has one.
 	leaderless time.Time
-	// notRaised says why a stream lacks the default replicas although it has the servers. After the servers have
-	// refused them, the next request is due at nextRaise.
+	// notRaised says why a stream lacks the default replicas although it has the servers.
 	notRaised string
-	nextRaise time.Time
+	// refusedRaise is the servers' last refusal of those replicas.
+	refusedRaise refusedRaise
 	// tiers is the last known usage of the account.
 	tiers []quota.Tier
 	// isStatic is nil until the account limits storage, and then says whether spec.staticAuth declares it.
