@@ -32,7 +32,10 @@ func init() {
 			`Synced .status.conditions[?(@.type=="Synced")].status`, `Reason .status.conditions[?(@.type=="Synced")].reason`,
 			"Age .metadata.creationTimestamp",
 		}
-		if plural != "natsconsumers" {
+		if plural == "natsconsumers" {
+			kind.columns = slices.Insert(kind.columns, len(kind.columns)-1,
+				`Failing .status.conditions[?(@.type=="Failing")].status`)
+		} else {
 			kind.columns = slices.Insert(kind.columns, 1, "Replicas .status.server.replicaCount")
 			kind.columns = slices.Insert(kind.columns, len(kind.columns)-1,
 				"Messages .status.server.messages (wide)", "Size .status.server.bytes (wide)")

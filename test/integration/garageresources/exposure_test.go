@@ -99,7 +99,7 @@ func TestWebsiteHostnamesOfTenants(t *testing.T) {
 	t.Parallel()
 	const (
 		exposed = v1beta1.ConditionWebsiteExposed
-		grant   = "from: [{kind: GarageBucket, namespaceSelector: {}}], websiteHostnames: [%s]"
+		grant   = "from: [{kind: GarageBucket, namespaceSelector: {}}], websiteHostnames: [%s]" + toEverything
 		site    = `website: {enabled: true}, websiteExposure: {hostnames: [%s], backendRef: {name: web},
 			gateway: {parentRefs: [{name: public}], labels: {%s}}}`
 	)

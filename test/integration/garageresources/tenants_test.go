@@ -26,8 +26,7 @@ func TestTenantIsolation(t *testing.T) {
 	alice.await(keyKind, "app", denied)
 	f.Expect(f.admin.ListBucketIDs(t.Context())).To(gomega.BeEmpty())
 
-	f.apply(grantKind, "tenants",
-		"from: [{kind: GarageBucket, namespaceSelector: {}}, {kind: GarageKey, namespaceSelector: {}}]")
+	f.apply(grantKind, "tenants", allTenants+toEverything)
 	alice.await(keyKind, "app", v1beta1.ReasonSynced)
 	f.Await(grantKind, "tenants", v1beta1.ConditionInUse, v1beta1.ReasonReferenced)
 

@@ -171,10 +171,7 @@ func TestAccountIsRenewedAndRestored(t *testing.T) {
 	t.Parallel()
 	l := runningLab(t, 1, 1)
 	l.Expect(claims.Header(l.operator().SystemAccount.JWT).Expires).To(gomega.BeZero())
-	families, err := l.registry.Gather()
-	l.Must(err)
-	l.Expect(families[0].GetName()).To(gomega.Equal("nats_operator_account_jwt_expiry_seconds"))
-	l.Expect(families[0].GetMetric()[0].GetGauge().GetValue()).To(gomega.BeNumerically("~", 48*3600, 3600))
+	l.Expect(l.gauge("nats_operator_account_jwt_expiry_seconds")).To(gomega.BeNumerically("~", 48*3600, 3600))
 
 	l.addAccount("short", "jwtTTL: 5s")
 	short := l.account("short")
