@@ -63,7 +63,7 @@ func TestPlanCautionsAgainstUntestedVersions(t *testing.T) {
 		garage := strings.Replace(string(sample), "\nspec:\n", "\nspec:\n  image: garage:v"+garageVersion+"\n", 1)
 		return "plan -f " + f.file(garage+manifest("NatsCluster", "demo", "replicas: 1, version: "+natsVersion))
 	}
-	f.expect(plan("2.16.0", "2.6.0"), 0, "Caution nats-server 2.16 is newer", "Unverified", "Caution Garage 2.7 is newer")
+	f.expect(plan("2.16.0", "2.7.0"), 0, "Caution nats-server 2.16 is newer", "Unverified", "Caution Garage 2.7 is newer")
 	f.Expect(f.expect(plan("2.15.30", "2.5.9"), 0).stdout).NotTo(gomega.ContainSubstring("Caution"))
 }
 
