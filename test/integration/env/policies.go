@@ -119,3 +119,11 @@ func (f *Fixture) RemovePolicies() {
 	f.Helper()
 	f.Env.RemovePolicies(f.TB, f.Namespace)
 }
+
+// RestorePolicies undoes RemovePolicies.
+func (f *Fixture) RestorePolicies() {
+	f.Helper()
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}}
+	f.Patch(namespace, fmt.Sprintf(`{"metadata":{"labels":{%q:null}}}`, labelNoPolicies))
+	f.Must(f.Env.awaitPolicies(f.Context(), f.Namespace, true /* enforced */))
+}

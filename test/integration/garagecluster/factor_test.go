@@ -283,8 +283,10 @@ func TestUnconfirmedFactorChangeRestartsNothing(t *testing.T) {
 
 	l.awaitReady(l.cluster)
 	before := l.podUIDs()
+	l.RemovePolicies()
 	l.Expect(l.mergePatch(l.cluster, "spec: {replication: {factor: 2}}")).To(gomega.Succeed())
 	l.waitForAdvice(l.cluster, "purge-cluster-layout=factor=2")
+	l.RestorePolicies()
 	l.awaitRefusal(func() error {
 		changed := l.cluster.DeepCopy()
 		changed.Spec.Replication.Factor = 3

@@ -141,7 +141,7 @@ func TestNewGrantMustSayWhatItShares(t *testing.T) {
 	f.RemovePolicies()
 	f.Create(grantKind, "stored", from)
 	f.Create(grantKind, "narrow", from, "to: "+v1beta1.ImplicitGrantTargets)
-	f.Patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}}, `{"metadata":{"labels":null}}`)
+	f.RestorePolicies()
 
 	refused := failWith("to: [{kind: GarageCluster, name: CLUSTER}]")
 	f.Eventually(func() error { return f.Client.Create(t.Context(), f.Build(grantKind, "new", from), client.DryRunAll) }).
