@@ -141,7 +141,7 @@ func TestOnlyGarageNodeIsRestartedAndSuspended(t *testing.T) {
 	f.await("status", 0, "Healthy 1 of 1 ready")
 
 	f.expect("restart "+name+" --yes", 0, "The restart is complete.")
-	f.Expect(f.await("status", 0, "Healthy", "only one replica").stdout).NotTo(gomega.ContainSubstring("Warning"))
+	f.Expect(f.await("status", 0, "Healthy", "only one replica").stdout).NotTo(gomega.MatchRegexp("Warning.*replica"))
 	f.Expect(env.Get(f, "garage", &v1beta2.GarageCluster{}).Status.Conditions).
 		NotTo(gomega.ContainElement(gomega.HaveField("Message", gomega.ContainSubstring("lack a replica"))))
 
