@@ -125,10 +125,12 @@ func (f *fixture) restore(kinds []string, keepCredentials bool) {
 		}
 	}
 
+	f.RemovePolicies() // a loss of objects passes no admission
 	for _, object := range lost {
 		f.removeMetadata(object, "finalizers")
 		f.Must(f.Client.Delete(f.Context(), object))
 	}
+	f.RestorePolicies()
 
 	for _, node := range nodes {
 		node.SetUID("")
