@@ -51,8 +51,20 @@ func (n *Narrower) Service(ctx context.Context, cached *corev1.Service, wanted E
 		if len(loss.Removed) == 0 && live.Annotations[podspec.AnnotationRunning] == "" {
 			return nil, loss
 		}
+		if n.hasTypeSetByHand(live) {
+			both.Type = live.Spec.Type
+		}
 		return &corev1.Service{ObjectMeta: n.metadata(live, running, loss), Spec: both}, loss
 	})
+}
+
+// hasTypeSetByHand reports whether the user has changed the type of a narrowed Service, as in a suspension.
+func (n *Narrower) hasTypeSetByHand(live *corev1.Service) bool {
+	setsType := func(entry metav1.ManagedFieldsEntry) bool {
+		isOthersEdit := entry.Manager != n.Applier.Owner && entry.Subresource == "" && entry.FieldsV1 != nil
+		return isOthersEdit && strings.Contains(entry.FieldsV1.String(), `"f:type":`)
+	}
+	return live.Annotations[podspec.AnnotationRunning] != "" && slices.ContainsFunc(live.ManagedFields, setsType)
 }
 
 // hasSet reports whether the operator has set the port. Applying a Service removes no port that someone else has added.

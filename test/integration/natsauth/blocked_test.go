@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nkeys"
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
@@ -81,6 +82,14 @@ func TestDeletionDoesNotWaitForADeletedCluster(t *testing.T) {
 	l.addAccount("data", withJetStream)
 	l.addStream(l.connect(0, l.addUser("owner", "data")), jetstream.FileStorage)
 	keys := []string{l.user("owner").PublicKey, l.account("data").PublicKey}
+
+	// A volume outlasts the cluster, and could accept the keys again.
+	volume := &corev1.PersistentVolumeClaim{}
+	volume.Name = "data-demo-0-0"
+	volume.Labels = map[string]string{"cluster.nats.mikluko.io/cluster": "demo"}
+	volume.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
+	volume.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
+	l.Add(volume)
 
 	// Without its Secret, the connection fails before it looks the name up.
 	l.Must(l.servers[0].Kill())
