@@ -137,7 +137,7 @@ func TestWebsiteHostnamesOfTenants(t *testing.T) {
 	}
 
 	// A label that Kubernetes rejects does not keep a withdrawn hostname routed.
-	eve.apply(bucketKind, "bait", "globalAlias: bank.test, "+site, "eve.example, bank.test.web.example", "a: b/c")
+	eve.apply(bucketKind, "bait", "globalAlias: bank.test, "+site, "eve.example, bank.test.web.example", "a/b/c: d")
 	eve.Await(bucketKind, "bait", exposed, v1beta2.ReasonExposureFailed)
 
 	f.apply(grantKind, "tenants", grant, "shop.example")

@@ -110,6 +110,7 @@ func TestPlanAcceptsTheRevertOfAPendingFactorChange(t *testing.T) {
 	f.expect(f.planOf(cluster("{factor: 1}")+node), 0)
 	f.Must(f.apply(cluster("{factor: 1}") + node))
 	f.awaitIdle("garage")
+	f.RemovePolicies() // they refuse a new factor without the confirmation
 	f.expect(f.planOf(cluster("{factor: 2}")+node), cli.ExitNo, "Migrate")
 	f.Must(f.apply(cluster("{factor: 2}")))
 	f.AwaitGate(v1beta2.KindGarageCluster, "garage", replicationfactor.GateConfirmed.Name, "0s")
