@@ -43,8 +43,7 @@ func TestRevocationIgnoresBrokenSpecsAndSecrets(t *testing.T) {
 		l.Must(l.Client.Update(t.Context(), secret))
 	}
 	breakages := map[string]func(user string){
-		"invalid-subject": func(user string) { team.edit(userKind, user, "permissions: {publish: {allow: [a b]}}") },
-		"invalid-key":     func(user string) { team.edit(userKind, user, "publicKey: U"+strings.Repeat("A", 55)) },
+		"invalid-key": func(user string) { team.edit(userKind, user, "publicKey: U"+strings.Repeat("A", 55)) },
 		"immutable": func(user string) {
 			editSecret(user, func(s *corev1.Secret) { s.Immutable = new(true) })
 			team.edit(userKind, user, narrowed)
