@@ -167,13 +167,17 @@ func (g *teamsGuide) expectPageWorks(login func() nats.Option) {
 	g.Expect(strings.Join(g.unread, "")).NotTo(gomega.ContainSubstring("```"))
 }
 
+// sideTrips are the sections that need what this team lacks: a successor in its namespace, and a backup schedule.
+var sideTrips = []string{"Reuse a former team's namespace name", "Delete the backups of the data"}
+
 // runUntil runs the sections before the one with the heading. It saves each manifest under the name that precedes it.
 func (g *teamsGuide) runUntil(heading string) {
 	g.Helper()
 	end := slices.IndexFunc(g.unread, func(section string) bool { return strings.HasPrefix(section, heading+"\n") })
 	g.Expect(end).To(gomega.BeNumerically(">=", 0), "the page has no heading %q", heading)
 	for _, section := range g.unread[:end] {
-		if title, _, _ := strings.Cut(section, "\n"); strings.Contains(title, g.skipped) {
+		title, _, _ := strings.Cut(section, "\n")
+		if strings.Contains(title, g.skipped) || slices.Contains(sideTrips, title) {
 			continue
 		}
 		for _, at := range guideBlock.FindAllStringSubmatchIndex(section, -1) {
