@@ -440,6 +440,14 @@ spec:
                     format: int64
                     minimum: 1
                     type: integer
+                  pauseMinutes:
+                    description: |-
+                      pauseMinutes is how long the application was last absent, if it comes and goes. A missing client then counts as a
+                      stall only after twice that time.
+                    format: int32
+                    maximum: 2147483647
+                    minimum: 1
+                    type: integer
                   stall:
                     description: stall is set while the consumer has a backlog and
                       acknowledges nothing.

@@ -31,6 +31,7 @@ var (
 // A consumerState is what the controller remembers of a consumer between two reconciles.
 type consumerState struct {
 	window progress.Window
+	habit  progress.Habit
 	// firstLetter caches the first entry of the dead letters.
 	firstLetter deadletters.Entry
 	// reported is the source of the metrics.
@@ -136,9 +137,13 @@ func (s *session) inspectConsumer(ctx context.Context) error {
 	return err
 }
 
-// inspectStall sets status.consumer.stall. It sends a request only when a stall begins.
+// inspectStall sets status.consumer.stall and pauseMinutes. It sends a request only when a stall begins.
 func (s *session) inspectStall(ctx context.Context, state *consumerState, now time.Time) {
 	reading := s.seen.reading
+	state.habit = state.habit.After(reading, time.Duration(s.Status.Consumer.PauseMinutes)*time.Minute, now)
+	reading.Pause = state.habit.Pause
+	s.Status.Consumer.PauseMinutes = int32(reading.Pause.Minutes())
+
 	last := s.Status.Consumer.Stall
 	if state.window.Since.IsZero() {
 		state.window = progress.Resume(last, reading)

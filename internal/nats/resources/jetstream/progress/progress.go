@@ -21,6 +21,8 @@ const (
 	// silentPatience applies if messages were delivered, and nobody asks for more. A client that is still working on them
 	// looks the same as one that has died.
 	silentPatience = 15 * time.Minute
+	// maxPause is the longest pause that is expected to recur. It covers a worker that runs once a day.
+	maxPause = 24 * time.Hour
 )
 
 // maxTimer bounds the configured delays, so that their sum cannot overflow.
@@ -42,6 +44,8 @@ type Reading struct {
 	MaxDeliver int64
 	// Timers is how long the consumer's own settings can explain a lack of acknowledgements.
 	Timers time.Duration
+	// Pause is that of the application's Habit. The server does not report it.
+	Pause time.Duration
 }
 
 // Read returns the reading in a server's reply.
@@ -151,7 +155,7 @@ func (w Window) Suspicion(r Reading) (v1beta1.StallReason, time.Time) {
 	case r.HasClient: // the server would redeliver to it, unless it had asked for more time or for a delay
 		return "", time.Time{}
 	case r.Unacknowledged > 0:
-		return v1beta1.StallNoClient, after(silentPatience)
+		return v1beta1.StallNoClient, after(max(silentPatience, 2*r.Pause))
 	}
-	return v1beta1.StallNoClient, after(absentPatience)
+	return v1beta1.StallNoClient, after(max(absentPatience, 2*r.Pause))
 }

@@ -1,6 +1,7 @@
 package progress
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -72,6 +73,51 @@ func TestStall(t *testing.T) {
 		}
 		if stall.Reason != c.wantReason {
 			t.Errorf("%s: reason = %q, want %q", name, stall.Reason, c.wantReason)
+		}
+	}
+}
+
+func TestAbsenceIsAStallUnlessItIsAHabit(t *testing.T) {
+	for name, c := range map[string]struct {
+		isRunning func(minute int64) bool
+		// restart is when the controller starts again.
+		restart int64
+		// want has the minutes at which a stall begins.
+		want []int64
+	}{
+		"hourly":                 {isRunning: func(m int64) bool { return m%60 == 0 }, want: []int64{5}},
+		"hourly, for a while":    {isRunning: func(m int64) bool { return m%60 < 15 }, want: []int64{19}},
+		"hourly, with a restart": {isRunning: func(m int64) bool { return m%60 == 0 }, restart: 150, want: []int64{5}},
+		"hourly, and then dead":  {isRunning: func(m int64) bool { return m%60 == 0 && m <= 120 }, want: []int64{5, 240}},
+		"two outages":            {isRunning: func(m int64) bool { return m >= 60 && m <= 120 }, want: []int64{5, 125}},
+	} {
+		var habit Habit
+		var window Window
+		var stall v1beta1.Stall
+		var got []int64
+		reading := Reading{Pending: 1}
+		for minute := range int64(300) {
+			if c.isRunning(minute) {
+				reading.Deliveries++
+				reading.AckFloor++
+				reading.LastDelivery = at(minute)
+			}
+			if minute == c.restart {
+				habit = Habit{}
+			}
+
+			habit = habit.After(reading, reading.Pause, at(minute))
+			reading.Pause = habit.Pause
+			window = window.After(reading, at(minute))
+			next := window.Stall(stall, reading, at(minute))
+			if next.Reason != "" && stall.Reason == "" {
+				got = append(got, minute)
+			}
+			stall = next
+		}
+
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: stalls begin at %v, want %v", name, got, c.want)
 		}
 	}
 }
