@@ -64,7 +64,7 @@ The last three describe their effect, and ask for confirmation. They exit with 2
 	command.Flags().IntVar(&request.limit, "limit", defaultListedLetters, "List at most this many, or all if it is 0")
 	command.Flags().BoolVarP(&request.yes, "yes", "y", false, "Do not ask for confirmation")
 	command.Flags().StringVar(&request.acceptLoss, "accept-loss", "",
-		"With --yes, let a WorkQueue or Interest stream delete the messages. The value is the NatsConsumer's name")
+		"With --yes, let the stream delete messages. The value is the NatsConsumer's name")
 	return a.withOutput(command)
 }
 

@@ -16,7 +16,7 @@ import (
 type Action struct {
 	// IsPartial is true if it leaves out some of the selected messages.
 	IsPartial bool
-	// LosesData is true if the stream then deletes a message that was not processed.
+	// LosesData is true if the stream then deletes a message that may not have been processed.
 	LosesData bool
 
 	title, result string

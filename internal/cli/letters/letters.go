@@ -27,6 +27,9 @@ import (
 // parallelReads hides the latency of the tunnel.
 const parallelReads = 16
 
+// recordBytes is the most that a server adds to the size of a message when it stores it.
+const recordBytes = 34
+
 // ErrNoList means that the server keeps no dead letters for the consumer.
 var ErrNoList = errors.New("the consumer has no list of dead letters; to start one, set spec.deadLetters to {}")
 
@@ -131,6 +134,8 @@ type Letter struct {
 
 	// positions are its entries in the list. A server can report one failure twice.
 	positions []uint64
+	// storedBytes is what the message counts towards the stream's maxBytes.
+	storedBytes int64
 	// isForeign is true if the entry is invalid, or describes a consumer of the same name in another domain.
 	isForeign bool
 	// obstacle explains why the message cannot be published again, or is "".
@@ -210,6 +215,7 @@ func (c *Consumer) inspect(ctx context.Context, letters []*Letter) error {
 			if message != nil {
 				letter.Subject = message.Subject
 				letter.Bytes = len(message.Data)
+				letter.storedBytes = int64(recordBytes + len(message.Subject) + len(message.Header) + len(message.Data))
 			}
 			letter.obstacle = messageObstacle(c.stream.Config, c.info.Config, message)
 			return err

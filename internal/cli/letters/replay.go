@@ -42,6 +42,11 @@ func (c *Consumer) Replay(ctx context.Context, sequences []uint64) (*Action, err
 		if err := c.describeReceivers(ctx, action, possible); err != nil {
 			return nil, err
 		}
+		if loss := displacement(c.stream, possible); loss != "" {
+			action.LosesData = true
+			action.note(view.Red, "Lost", loss+" Those can be dead letters, or unprocessed. To keep them, first raise "+
+				"the limit.")
+		}
 	}
 
 	byObstacle := map[string][]*Letter{}
@@ -93,11 +98,6 @@ func (c *Consumer) describeReceivers(ctx context.Context, action *Action, letter
 		action.note(view.Plain, "Also received", "by no other consumer or stream of the account")
 	}
 	action.note(view.Plain, "Subjects", msgfmt.Names(subjects)+". Plain subscribers also receive the messages.")
-
-	if limit := c.stream.Config.Int("max_msgs_per_subject"); limit > 0 {
-		action.note(view.Yellow, "Warning", fmt.Sprintf("The stream keeps only %d of each subject, so a repeated "+
-			"message can replace a newer one.", limit))
-	}
 	return nil
 }
 

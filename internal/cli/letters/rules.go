@@ -82,6 +82,32 @@ func messageObstacle(stream, consumer config.Config, message *jsapi.Message) str
 	return ""
 }
 
+// displacement says which messages a stream can delete to make room for the repeated ones, or returns "".
+func displacement(stream *jsapi.Info, repeated []*Letter) string {
+	messages := stream.State.Messages + int64(len(repeated))
+	bytes := stream.State.Bytes
+	for _, letter := range repeated {
+		bytes += letter.storedBytes
+	}
+	exceeds := func(limit string, amount int64) bool {
+		return stream.Config.Int(limit) > 0 && amount > stream.Config.Int(limit)
+	}
+
+	discardsOld := stream.Config.Text("discard") != "new"
+	perSubject := stream.Config.Int("max_msgs_per_subject")
+	// With one message for each subject, a copy replaces only its own original.
+	limitsSubjects := perSubject > 1 && stream.Config["discard_new_per_subject"] != true
+	switch {
+	case discardsOld && exceeds("max_msgs", messages):
+		return "The stream reaches maxMsgs, and deletes its oldest messages."
+	case discardsOld && exceeds("max_bytes", bytes):
+		return "The stream reaches maxBytes, and deletes its oldest messages."
+	case limitsSubjects && messages > perSubject:
+		return "If a subject reaches maxMsgsPerSubject, the stream deletes that subject's oldest messages."
+	}
+	return ""
+}
+
 func matchesAny(patterns []string, subject string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool { return wildcard.Covers(pattern, subject) })
 }

@@ -8,6 +8,30 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 )
 
+func TestDisplacement(t *testing.T) {
+	for name, c := range map[string]struct {
+		stream config.Config
+		want   string
+	}{
+		"no limit":           {},
+		"room for both":      {stream: config.Config{}.WithInt("max_msgs", 12).WithInt("max_bytes", 1200)},
+		"one message short":  {stream: config.Config{}.WithInt("max_msgs", 11), want: "maxMsgs,"},
+		"one byte short":     {stream: config.Config{}.WithInt("max_bytes", 1199), want: "maxBytes"},
+		"refuses new ones":   {stream: config.Config{"discard": "new"}.WithInt("max_msgs", 10)},
+		"a few per subject":  {stream: config.Config{}.WithInt("max_msgs_per_subject", 5), want: "maxMsgsPerSubject"},
+		"one per subject":    {stream: config.Config{}.WithInt("max_msgs_per_subject", 1)},
+		"plenty per subject": {stream: config.Config{}.WithInt("max_msgs_per_subject", 12)},
+	} {
+		stream := &jsapi.Info{Config: c.stream, State: jsapi.State{Messages: 10, Bytes: 1000}}
+
+		got := displacement(stream, []*Letter{{storedBytes: 100}, {storedBytes: 100}})
+
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: displacement = %q, want one with %q", name, got, c.want)
+		}
+	}
+}
+
 func TestObstacles(t *testing.T) {
 	orders := config.Config{"name": "orders", "subjects": []any{"orders.>"}}
 	for name, c := range map[string]struct {

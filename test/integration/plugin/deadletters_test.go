@@ -227,6 +227,20 @@ func TestReplaySaysWhatItDoesAndKeepsWhatItCannotPublish(t *testing.T) {
 	}).Should(gomega.MatchError(jetstream.ErrStreamNotFound))
 }
 
+func TestReplayOnAFullStreamNeedsConsentToTheLoss(t *testing.T) {
+	tier.Exhaustive(t)
+	b := startBilling(t, billingOptions{stream: "maxMsgs: 3", consumer: "maxDeliver: 1, deadLetters: {}"})
+	b.publish(3)
+	b.work("1", "3")
+	b.Eventually(b.listed).Should(gomega.Equal([]uint64{1, 3}))
+
+	b.expect("dead-letters replay billing 3 --yes", cli.ExitNo, "reaches maxMsgs", "--accept-loss billing")
+	b.expect("dead-letters show billing 1", 0)
+
+	b.expect("dead-letters replay billing 3 --yes --accept-loss billing", 0, "Published 1 message again")
+	b.expect("dead-letters show billing 1", cli.ExitError, "the payload is gone")
+}
+
 func TestStatusNamesAPoisonMessageAndSkipAffectsOnlyThat(t *testing.T) {
 	tier.FullOnly(t) // the controller needs two minutes to see it
 	b := startBilling(t, billingOptions{consumer: "maxAckPending: 1, filterSubject: orders.new, deadLetters: {}"})
