@@ -60,7 +60,7 @@ func sourceServers(full bool, system string) servers {
 	s.natsPython = needs("nats")
 	s.rclone = needs("backup")
 	s.traefik = needs("garage")
-	s.s3Clients = needs("garage")
+	s.s3Clients = needs("garage", sharedSystem)
 	for _, version := range toolbox.GarageServers {
 		s.garage = append(s.garage, server{version, toolbox.GarageServer(version)})
 	}

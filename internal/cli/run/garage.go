@@ -106,13 +106,16 @@ func (c *Client) reachS3(ctx context.Context, endpoint string) (string, error) {
 	isSecure := address.Scheme == "https"
 	port := cmp.Or(address.Port(), defaultPorts[address.Scheme])
 	dialer := c.Session.Dialer(c.Session.Namespace)
-	local, err := c.listen(ctx, route{send: io.Copy, dial: func(ctx context.Context) (net.Conn, error) {
+	local, err := c.listen(ctx, func(ctx context.Context) (link, error) {
 		conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(address.Hostname(), port))
-		if err != nil || !isSecure {
-			return conn, err
+		if err == nil && isSecure {
+			conn, err = startTLS(ctx, conn, &tls.Config{MinVersion: tls.VersionTLS12, ServerName: address.Hostname()})
 		}
-		return startTLS(ctx, conn, &tls.Config{MinVersion: tls.VersionTLS12, ServerName: address.Hostname()})
-	}})
+		return link{Conn: conn, send: func(from io.Reader) error {
+			_, err := io.Copy(conn, from)
+			return err
+		}}, err
+	})
 	return "http://" + local + address.Path, err
 }
 

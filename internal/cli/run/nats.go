@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nats-io/jwt/v2"
-	"github.com/nats-io/nkeys"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
@@ -104,7 +102,7 @@ func (c *Client) useNATS(ctx context.Context, l natsLogin) error {
 	if err != nil {
 		return err
 	}
-	address, err := c.listen(ctx, route{dial: tunnel.dial, send: sendWithoutDiscovery})
+	address, err := c.listen(ctx, tunnel.open)
 	if err != nil {
 		return err
 	}
@@ -114,40 +112,14 @@ func (c *Client) useNATS(ctx context.Context, l natsLogin) error {
 	}
 
 	c.variables = map[string]string{
-		"NATS_URL":      "nats://" + address,
-		"NATS_CONTEXT":  file,
-		"NATS_USER":     l.settings.Username,
-		"NATS_PASSWORD": l.settings.Password,
-		"NATS_TOKEN":    l.settings.Token,
+		"NATS_URL":     "nats://" + address,
+		"NATS_CONTEXT": file,
+		"NATS_TOKEN":   tunnel.token,
 
-		"NATS_JWT": "", "NATS_SEED": "", "NATS_NKEY": "", "NATS_CREDS": "",
+		"NATS_USER": "", "NATS_PASSWORD": "", "NATS_JWT": "", "NATS_SEED": "", "NATS_NKEY": "", "NATS_CREDS": "",
 		"NATS_CA": "", "NATS_CERT": "", "NATS_KEY": "", "NATS_SOCKS_PROXY": "",
 	}
-	return c.setNKey(l.settings)
-}
-
-// setNKey sets the variables for a login with a JWT or an NKey.
-func (c *Client) setNKey(settings login.Settings) error {
-	decorated := settings.Seed
-	if settings.Credentials != nil {
-		decorated = settings.Credentials
-	}
-	if decorated == nil {
-		return nil
-	}
-
-	pair, err := nkeys.ParseDecoratedUserNKey(decorated)
-	if err != nil {
-		return errors.New("the Secret has no valid seed")
-	}
-	seed, _ := pair.Seed() // it was parsed from one
-	c.variables["NATS_SEED"] = string(seed)
-	if settings.Credentials == nil {
-		c.variables["NATS_NKEY"] = "env://NATS_SEED" // any other value would be the name of a file
-		return nil
-	}
-	c.variables["NATS_JWT"], err = jwt.ParseDecoratedJWT(settings.Credentials)
-	return err
+	return nil
 }
 
 // writeContext writes the settings for which the NATS CLI has no variable. None is secret. The file also replaces the

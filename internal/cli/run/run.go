@@ -1,7 +1,8 @@
 // Package run starts a local S3 or NATS client with the credentials of a resource, and a tunnel to its servers.
 //
-// The credentials reach the client only through its environment. A certificate cannot be valid for the local port, so
-// the plugin verifies the server and ends TLS itself.
+// A certificate cannot be valid for the local port, so the plugin verifies the server and ends TLS itself. An S3 client
+// gets its key through its environment. A NATS login can include a client certificate, so the plugin logs in for the
+// client, and admits only one that has the random token from the environment.
 package run
 
 import (
@@ -118,17 +119,20 @@ func environment(inherited []string, replacements map[string]string) []string {
 	return all
 }
 
-// A route leads local connections to a server.
-type route struct {
-	dial func(context.Context) (net.Conn, error)
+// A link is a connection to a server for one local client.
+type link struct {
+	net.Conn
 	// send copies what the client sends.
-	send func(to io.Writer, from io.Reader) (int64, error)
+	send func(from io.Reader) error
 }
+
+// A route opens a link.
+type route func(context.Context) (link, error)
 
 // listen opens a port on the loopback interface, and returns its address. It first tries the route, so that a missing
 // permission or an invalid certificate is the plugin's error instead of the client's timeout.
-func (c *Client) listen(ctx context.Context, r route) (string, error) {
-	trial, err := r.dial(ctx)
+func (c *Client) listen(ctx context.Context, open route) (string, error) {
+	trial, err := open(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -146,23 +150,25 @@ func (c *Client) listen(ctx context.Context, r route) (string, error) {
 			if err != nil {
 				return
 			}
-			go c.forward(ctx, local, r)
+			go c.forward(ctx, local, open)
 		}
 	}()
 	return listener.Addr().String(), nil
 }
 
 // forward serves one connection. Each looks for a ready Pod again, so a client can reconnect after a restart.
-func (c *Client) forward(ctx context.Context, local net.Conn, r route) {
+func (c *Client) forward(ctx context.Context, local net.Conn, open route) {
 	defer local.Close()
-	remote, err := r.dial(ctx)
+	remote, err := open(ctx)
 	if err != nil {
 		c.Warn("cannot reach the servers: " + err.Error())
 		return
 	}
 
 	go func() {
-		_, _ = r.send(remote, local)
+		if err := remote.send(local); errors.Is(err, errStranger) {
+			c.Warn(err.Error())
+		}
 		_ = remote.Close()
 	}()
 	_, _ = io.Copy(local, remote)

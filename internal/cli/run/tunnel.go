@@ -5,7 +5,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
+	"crypto/subtle"
 	"crypto/tls"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -28,6 +31,8 @@ const (
 	maxLine = 1 << 20
 )
 
+var errStranger = errors.New("refused a local connection that did not have the token in NATS_TOKEN")
+
 // startTLS verifies the server. It closes conn if that fails.
 func startTLS(ctx context.Context, conn net.Conn, config *tls.Config) (net.Conn, error) {
 	ctx, cancel := latency.WithTimeout(ctx, handshakeTimeout)
@@ -44,12 +49,14 @@ func startTLS(ctx context.Context, conn net.Conn, config *tls.Config) (net.Conn,
 type natsTunnel struct {
 	dialer  *kube.Dialer
 	servers []*url.URL
-	// options has the settings of TLS.
+	// options has the login and the settings of TLS.
 	options nats.Options
+	// token admits a local client. Every user of the computer can connect to the port.
+	token string
 }
 
 func newNATSTunnel(dialer *kube.Dialer, settings login.Settings) (*natsTunnel, error) {
-	t := &natsTunnel{dialer: dialer}
+	t := &natsTunnel{dialer: dialer, token: rand.Text()}
 	options, err := settings.Options()
 	if err != nil {
 		return nil, err
@@ -79,30 +86,31 @@ func newNATSTunnel(dialer *kube.Dialer, settings login.Settings) (*natsTunnel, e
 	return t, nil
 }
 
-// dial connects to the first server that answers.
-func (t *natsTunnel) dial(ctx context.Context) (conn net.Conn, err error) {
+// open connects to the first server that answers.
+func (t *natsTunnel) open(ctx context.Context) (opened link, err error) {
 	for _, server := range t.servers {
 		address := net.JoinHostPort(server.Hostname(), cmp.Or(server.Port(), fmt.Sprint(nats.DefaultPort)))
-		conn, err = t.dialer.DialContext(ctx, "tcp", address)
+		var socket net.Conn
+		socket, err = t.dialer.DialContext(ctx, "tcp", address)
 		if err == nil {
-			conn, err = t.greet(ctx, conn, server.Hostname())
+			opened, err = t.greet(ctx, socket, server.Hostname())
 		}
 		if err == nil {
 			break
 		}
 	}
-	return conn, err
+	return opened, err
 }
 
 // greet reads the server's INFO, and starts TLS if either side requires it. It closes socket if that fails.
-func (t *natsTunnel) greet(ctx context.Context, socket net.Conn, host string) (conn net.Conn, err error) {
+func (t *natsTunnel) greet(ctx context.Context, socket net.Conn, host string) (_ link, err error) {
 	config := cmp.Or(t.options.TLSConfig, &tls.Config{MinVersion: tls.VersionTLS12}).Clone()
 	config.ServerName = cmp.Or(config.ServerName, host)
-	conn = socket
+	conn := socket
 	if t.options.TLSHandshakeFirst {
 		conn, err = startTLS(ctx, socket, config)
 		if err != nil {
-			return nil, err
+			return link{}, err
 		}
 	}
 
@@ -111,13 +119,13 @@ func (t *natsTunnel) greet(ctx context.Context, socket net.Conn, host string) (c
 	_ = conn.SetReadDeadline(time.Time{})
 	if err != nil {
 		_ = socket.Close()
-		return nil, fmt.Errorf("%s did not answer as a NATS server: %w", host, err)
+		return link{}, fmt.Errorf("%s did not answer as a NATS server: %w", host, err)
 	}
 
-	if !t.options.TLSHandshakeFirst && (t.options.Secure || string(info["tls_required"]) == "true") {
+	if !t.options.TLSHandshakeFirst && (t.options.Secure || info["tls_required"] == true) {
 		conn, err = startTLS(ctx, socket, config)
 		if err != nil {
-			return nil, err
+			return link{}, err
 		}
 		rest = conn // discards any plain text that followed the INFO
 	}
@@ -125,7 +133,12 @@ func (t *natsTunnel) greet(ctx context.Context, socket net.Conn, host string) (c
 	for _, field := range []string{"tls_required", "tls_verify", "tls_available", "connect_urls", "ws_connect_urls"} {
 		delete(info, field)
 	}
-	return replayConn{Conn: conn, from: io.MultiReader(encodeOperation("INFO", info), rest)}, nil
+	info["auth_required"] = true // some clients send their token only then
+	nonce, _ := info["nonce"].(string)
+	return link{
+		Conn: replayConn{Conn: conn, from: io.MultiReader(encodeOperation("INFO", info), rest)},
+		send: func(from io.Reader) error { return t.send(conn, from, nonce) },
+	}, nil
 }
 
 // A replayConn reads from another reader.
@@ -137,19 +150,46 @@ type replayConn struct {
 // Read implements io.Reader.
 func (c replayConn) Read(p []byte) (int, error) { return c.from.Read(p) }
 
-// sendWithoutDiscovery copies what a NATS client sends, and asks the server not to announce its peers. The client would
-// otherwise send its credentials to the Pods' addresses on the local network, without TLS.
-func sendWithoutDiscovery(to io.Writer, from io.Reader) (int64, error) {
-	options, rest, err := readOperation(from, "CONNECT")
+// send copies what a NATS client sends, with the login in place of the token. It also asks the server not to announce
+// its peers, whose addresses the client cannot reach.
+func (t *natsTunnel) send(to io.Writer, from io.Reader, nonce string) error {
+	connect, rest, err := readOperation(from, "CONNECT")
 	if err != nil {
-		return 0, err
+		return err
 	}
-	options["protocol"] = json.RawMessage("0")
-	return io.Copy(to, io.MultiReader(encodeOperation("CONNECT", options), rest))
+	token, _ := connect["auth_token"].(string)
+	if subtle.ConstantTimeCompare([]byte(token), []byte(t.token)) != 1 {
+		return errStranger
+	}
+
+	connect["protocol"] = 0
+	if err := t.logIn(connect, nonce); err != nil {
+		return err
+	}
+	_, err = io.Copy(to, io.MultiReader(encodeOperation("CONNECT", connect), rest))
+	return err
+}
+
+// logIn sets the fields of a CONNECT that identify a client.
+func (t *natsTunnel) logIn(connect map[string]any, nonce string) (err error) {
+	connect["user"] = t.options.User
+	connect["pass"] = t.options.Password
+	connect["auth_token"] = t.options.Token
+	connect["nkey"] = t.options.Nkey
+	if t.options.UserJWT != nil {
+		connect["jwt"], err = t.options.UserJWT()
+	}
+	if err != nil || t.options.SignatureCB == nil {
+		return err
+	}
+
+	signature, err := t.options.SignatureCB([]byte(nonce))
+	connect["sig"] = base64.RawURLEncoding.EncodeToString(signature)
+	return err
 }
 
 // readOperation reads the first line of one side of a NATS connection, and returns its fields and what follows.
-func readOperation(from io.Reader, verb string) (fields map[string]json.RawMessage, rest io.Reader, err error) {
+func readOperation(from io.Reader, verb string) (fields map[string]any, rest io.Reader, err error) {
 	buffered := bufio.NewReaderSize(from, maxLine)
 	line, err := buffered.ReadSlice('\n')
 	if err != nil {
@@ -163,7 +203,7 @@ func readOperation(from io.Reader, verb string) (fields map[string]json.RawMessa
 	return fields, buffered, nil
 }
 
-func encodeOperation(verb string, fields map[string]json.RawMessage) io.Reader {
+func encodeOperation(verb string, fields map[string]any) io.Reader {
 	body, _ := json.Marshal(fields) // they were decoded from JSON
 	return strings.NewReader(verb + " " + string(body) + "\r\n")
 }

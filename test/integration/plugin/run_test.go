@@ -22,12 +22,14 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-func needsPrograms(t *testing.T, names ...string) {
+// natsCLI returns the path of the stock NATS CLI.
+func natsCLI(t *testing.T) string {
 	t.Helper()
-	for _, name := range names {
-		_, err := exec.LookPath(name)
-		tier.Needs(t, err == nil, name+" on PATH")
+	path := os.Getenv("HOLDFAST_NATS_CLI")
+	if path == "" {
+		t.Fatal("HOLDFAST_NATS_CLI is not set; run the test through make")
 	}
+	return path
 }
 
 // serveTLS starts a server with a certificate for nats.example and a password, and the NatsConnection demo.
@@ -63,8 +65,8 @@ func TestRunVerifiesTheServerAndPassesOnExitCodesAndSignals(t *testing.T) {
 	f.expect("run natsconnection/demo true", cli.ExitError, "usage:")
 	f.expect("run natsconnection/demo -- no-such-program", 127, "not found")
 	f.Expect(shell(`TMPDIR=. kubectl holdfast run natsconnection/demo -- sh -c ` +
-		`'grep -rl "$NATS_PASSWORD" . /proc/$PPID/cmdline; echo $NATS_USER; exit 7'`)).
-		To(gomega.Equal(result{code: 7, stdout: "app\n"}))
+		`'grep -rl -e "hunte[r]2" -e "$NATS_TOKEN" . /proc/$PPID/cmdline; env | grep -c "hunte[r]2"; exit 7'`)).
+		To(gomega.Equal(result{code: 7, stdout: "0\n"}))
 	f.Expect(os.ReadDir(temporary)).To(gomega.BeEmpty())
 
 	plugin := filepath.Join(f.TempDir(), pluginName)
@@ -84,17 +86,21 @@ func TestRunVerifiesTheServerAndPassesOnExitCodesAndSignals(t *testing.T) {
 }
 
 func TestRunLogsTheNATSCLIInOverTLS(t *testing.T) {
-	tier.Exhaustive(t)
-	needsPrograms(t, "nats")
+	tier.FullOnly(t)
+	nats := natsCLI(t)
 	f := newFixture(t)
 	f.serveTLS()
 
-	f.expect("run natsconnection/demo -- nats stream ls", 0, "No Streams defined")
+	f.expect("run natsconnection/demo -- "+nats+" stream ls", 0, "No Streams defined")
+
+	shell := f.newShell(f.TempDir(), f.kubeconfig)
+	f.Expect(shell("kubectl holdfast run natsconnection/demo -- env NATS_TOKEN=guess " + nats + " stream ls").String()).
+		To(exitWith(1, "refused a local connection"))
 }
 
 func TestRunLogsTheNATSCLIInAsAUserThroughTheTunnel(t *testing.T) {
 	tier.FullOnly(t)
-	needsPrograms(t, "nats")
+	nats := natsCLI(t)
 	f := newPlatform(t)
 	natsenv.Run(&f.Fixture, natsenv.NewAuth(&f.Fixture, natsenv.SystemConnection(&f.Fixture, "auth")), f.Namespace)
 	const operator = "operatorRef: {name: demo}"
@@ -118,16 +124,18 @@ func TestRunLogsTheNATSCLIInAsAUserThroughTheTunnel(t *testing.T) {
 	f.Await("NatsUser", "app", "Ready", "Signed")
 	f.Await("NatsUser", "admin", "Ready", "Signed")
 
-	f.expect("run natsuser/admin -- nats stream add orders --subjects=orders --defaults", 0, "was created")
-	f.expect("run natsuser/app -- nats publish --jetstream orders hello", 0, "Stored in Stream: orders")
-	f.expect("run natsuser/admin -- nats stream ls --names", 0, "orders")
+	f.expect("run natsuser/admin -- "+nats+" stream add orders --subjects=orders --defaults", 0, "was created")
+	f.expect("run natsuser/app -- "+nats+" publish --jetstream orders hello", 0, "Stored in Stream: orders")
+	f.expect("run natsuser/admin -- "+nats+" stream ls --names", 0, "orders")
 	f.asTeam(f.Namespace).expect("run natsuser/app -- true", cli.ExitError, "needs the login's Secret")
 }
 
 func TestRunLogsS3ClientsInThroughTheTunnel(t *testing.T) {
 	tier.FullOnly(t)
-	needsPrograms(t, "aws", "rclone")
 	f := newFixture(t)
+	programs := strings.Split(os.Getenv("HOLDFAST_S3_CLIENTS"), ",")
+	f.Expect(programs).To(gomega.HaveLen(4), "HOLDFAST_S3_CLIENTS")
+	aws, rclone := programs[1], programs[2]
 	f.startAnyGarage(1, 1)
 	f.Create("GarageBucket", "uploads", "clusterRef: {name: garage}")
 	f.Create("GarageKey", "app", "clusterRef: {name: garage}",
@@ -136,8 +144,8 @@ func TestRunLogsS3ClientsInThroughTheTunnel(t *testing.T) {
 	shell := f.newShell(f.TempDir(), f.kubeconfig)
 	const run = "AWS_PROFILE=missing AWS_SESSION_TOKEN=old kubectl holdfast run garagekey/app -- "
 
-	f.Expect(shell("echo hello | " + run + "aws s3 cp - s3://uploads/a.txt").String()).To(exitWith(0))
-	f.Expect(shell(run + "aws s3 ls").String()).To(exitWith(0, "uploads"))
-	f.Expect(strings.TrimSpace(shell(run + "rclone -q cat garage:uploads/a.txt").stdout)).To(gomega.Equal("hello"))
+	f.Expect(shell("echo hello | " + run + aws + " s3 cp - s3://uploads/a.txt").String()).To(exitWith(0))
+	f.Expect(shell(run + aws + " s3 ls").String()).To(exitWith(0, "uploads"))
+	f.Expect(strings.TrimSpace(shell(run + rclone + " -q cat garage:uploads/a.txt").stdout)).To(gomega.Equal("hello"))
 	f.expect("status garagebucket/uploads", 0, "Objects 1 Size 6 B")
 }
