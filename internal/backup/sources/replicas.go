@@ -8,12 +8,12 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 )
 
@@ -23,7 +23,7 @@ func (a Access) DamagedReplicas(
 	ctx context.Context, account Account,
 ) (damaged map[string][]string, suspected []string, err error) {
 	damaged = map[string][]string{}
-	for _, namespace := range serverNamespaces(account.Name.Namespace, account.settings.Servers) {
+	for _, namespace := range connect.Namespaces(account.settings.Servers, account.Name.Namespace) {
 		var list clusterv1beta1.NatsClusterList
 		err := a.Live.List(ctx, &list, client.InNamespace(namespace))
 		if err != nil && !apierrors.IsForbidden(err) && !meta.IsNoMatchError(err) {
@@ -38,18 +38,6 @@ func (a Access) DamagedReplicas(
 	}
 	slices.Sort(suspected)
 	return damaged, suspected, nil
-}
-
-// serverNamespaces returns the namespace of a connection, and those that its servers' host names have.
-func serverNamespaces(own string, servers []string) []string {
-	namespaces := sets.New(own)
-	for _, server := range servers {
-		host := strings.TrimSuffix(hostOf(server), ".svc")
-		if labels := strings.Split(host, "."); len(labels) > 1 {
-			namespaces.Insert(labels[len(labels)-1])
-		}
-	}
-	return sets.List(namespaces.Delete(""))
 }
 
 func suspectedIDs(listed []clusterv1beta1.DamagedStream) (ids []string) {

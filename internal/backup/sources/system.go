@@ -76,7 +76,7 @@ func (a Access) isOfSystemJWT(ctx context.Context, namespace string, s login.Set
 	}
 	account := cmp.Or(user.IssuerAccount, user.Issuer)
 
-	for _, namespace := range serverNamespaces(namespace, s.Servers) {
+	for _, namespace := range connect.Namespaces(s.Servers, namespace) {
 		keys, err := a.systemAccountsIn(ctx, namespace)
 		if err != nil || slices.Contains(keys, account) {
 			return err == nil, err
@@ -112,8 +112,8 @@ func (a Access) systemAccountsIn(ctx context.Context, namespace string) (keys []
 func (a Access) isStaticSystemUser(
 	ctx context.Context, connection *natsv1beta1.NatsConnection, s login.Settings,
 ) (bool, error) {
-	name, isLocal := connect.ClusterOf(connection)
-	if !isLocal {
+	name, isAddressed := connect.ClusterOf(connection)
+	if !isAddressed {
 		return false, nil
 	}
 	cluster := &clusterv1beta1.NatsCluster{}

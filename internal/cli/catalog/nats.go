@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/nats-io/jwt/v2"
@@ -15,7 +14,6 @@ import (
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
@@ -98,14 +96,12 @@ func (c *Catalog) JetStream(ctx context.Context, connection *natsv1beta1.NatsCon
 // ClusterOf returns the NatsCluster whose Service a connection names. It returns nil if there is none, if the user may
 // not read it, or if the connection selects another JetStream domain.
 func (c *Catalog) ClusterOf(ctx context.Context, connection *natsv1beta1.NatsConnection) *natscluster.NatsCluster {
-	for _, server := range connection.Spec.Servers {
-		service := kube.ServiceKey(kube.HostOf(server), connection.Namespace)
-		if service.Name == "" {
+	for _, key := range connect.ClustersAt(connect.Servers(connection)) {
+		if key.Name == "" {
 			continue
 		}
 
-		cluster := cmp.Or(Find[natscluster.NatsCluster](ctx, c, service.Namespace, service.Name),
-			Find[natscluster.NatsCluster](ctx, c, service.Namespace, strings.TrimSuffix(service.Name, "-headless")))
+		cluster := Find[natscluster.NatsCluster](ctx, c, key.Namespace, key.Name)
 		if cluster == nil {
 			continue
 		}

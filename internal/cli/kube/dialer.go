@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/hostname"
 	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
@@ -131,36 +130,10 @@ func (d *Dialer) podWithIP(ctx context.Context, ip string) (*corev1.Pod, error) 
 	return &list.Items[running], nil
 }
 
-// ServiceKey parses name, name.namespace and [pod.]name.namespace.svc[.domain]. Other hosts have an empty key.
-func ServiceKey(host, namespace string) client.ObjectKey {
-	name, _, inCluster := strings.Cut(host+".", ".svc.")
-	parts := strings.Split(strings.TrimSuffix(name, "."), ".")
-	switch {
-	case len(parts) == 1:
-		return client.ObjectKey{Name: parts[0], Namespace: namespace}
-	case len(parts) == 2 || inCluster:
-		return client.ObjectKey{Name: parts[len(parts)-2], Namespace: parts[len(parts)-1]}
-	}
-	return client.ObjectKey{}
-}
-
-// HostOf returns the host name in the URL of a NATS server, whose scheme is optional. It is "" for an invalid URL.
-func HostOf(server string) string {
-	if !strings.Contains(server, "://") {
-		server = "nats://" + server
-	}
-
-	address, err := url.Parse(server)
-	if err != nil {
-		return ""
-	}
-	return address.Hostname()
-}
-
 // podBehind returns a ready Pod of the Service that host names, and its port. The Pod is nil if there is no such
 // Service.
 func (d *Dialer) podBehind(ctx context.Context, host, port string) (*corev1.Pod, string, error) {
-	key := ServiceKey(host, d.namespace)
+	key := hostname.Service(host, d.namespace)
 	service := &corev1.Service{}
 	if key.Name == "" {
 		return nil, "", nil

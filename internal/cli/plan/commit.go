@@ -7,7 +7,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -21,8 +20,8 @@ import (
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 )
 
@@ -173,7 +172,7 @@ func (c commit) CreatesAccount(ctx context.Context, key client.ObjectKey) bool {
 		return false
 	}
 
-	for _, cluster := range clustersOf(connection) {
+	for _, cluster := range connect.ClustersAt(connect.Servers(connection)) {
 		if c.creates(ctx, cluster, &natscluster.NatsCluster{}) {
 			return true
 		}
@@ -196,15 +195,6 @@ func (c commit) CreatesAccount(ctx context.Context, key client.ObjectKey) bool {
 	return false
 }
 
-// clustersOf returns, for each server of a connection, the NatsCluster whose Service it would name.
-func clustersOf(connection *natsv1beta1.NatsConnection) []client.ObjectKey {
-	return lists.Map(connection.Spec.Servers, func(server string) client.ObjectKey {
-		service := kube.ServiceKey(kube.HostOf(server), connection.Namespace)
-		service.Name = strings.TrimSuffix(service.Name, "-headless")
-		return service
-	})
-}
-
 // checkMayDial returns an error if a new NatsConnection would send a stored Secret to anything but a NatsCluster of its
 // namespace. A plan runs before its manifests are reviewed.
 func (c commit) checkMayDial(ctx context.Context, connection *natsv1beta1.NatsConnection) error {
@@ -215,7 +205,7 @@ func (c commit) checkMayDial(ctx context.Context, connection *natsv1beta1.NatsCo
 		err := c.live.Get(ctx, cluster, &natscluster.NatsCluster{})
 		return err == nil
 	}
-	if lists.All(clustersOf(connection), isOwnCluster) {
+	if lists.All(connect.ClustersAt(connect.Servers(connection)), isOwnCluster) {
 		return nil
 	}
 

@@ -16,6 +16,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
 )
@@ -118,7 +119,7 @@ func (p Planner) operatorOf(ctx context.Context, connection *natsv1beta1.NatsCon
 
 // checkServersOf notices manifests that were moved to another namespace without the address in their connection.
 func (p Planner) checkServersOf(ctx context.Context, connection *natsv1beta1.NatsConnection) preview.Steps {
-	for _, named := range clustersOf(connection) {
+	for _, named := range connect.ClustersAt(connect.Servers(connection)) {
 		own := client.ObjectKey{Namespace: connection.Namespace, Name: named.Name}
 		if named != own && p.commit.creates(ctx, own, &natscluster.NatsCluster{}) {
 			return preview.Only(preview.Caution, fmt.Sprintf("Its system connection %s names a Service in namespace %s, but "+

@@ -15,9 +15,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/key"
+	"github.com/holdfast-dev/holdfast/internal/kit/hostname"
 )
 
 var defaultPorts = map[string]string{"http": "80", "https": "443"}
@@ -121,7 +121,7 @@ func (c *Client) reachS3(ctx context.Context, endpoint string) (string, error) {
 
 // isService reports whether a host is a Service. A name such as example.com is one only if that Service exists.
 func (c *Client) isService(ctx context.Context, host string) bool {
-	service := kube.ServiceKey(host, c.Session.Namespace)
+	service := hostname.Service(host, c.Session.Namespace)
 	if service.Name == "" {
 		return false
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -15,6 +16,7 @@ import (
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 )
 
 // serves reports whether objects of the API group can use this kind of cluster.
@@ -147,9 +149,7 @@ func connectsTo(connection *unstructured.Unstructured, c *Cluster) bool {
 		return false
 	}
 
-	servers, _, _ := unstructured.NestedStringSlice(connection.Object, "spec", "servers")
-	return slices.ContainsFunc(servers, func(server string) bool {
-		service := kube.ServiceKey(kube.HostOf(server), connection.GetNamespace())
-		return service.Namespace == c.Namespace && (service.Name == c.Name || service.Name == c.Name+"-headless")
-	})
+	typed := &natsv1beta1.NatsConnection{}
+	err := runtime.DefaultUnstructuredConverter.FromUnstructured(connection.Object, typed)
+	return err == nil && slices.Contains(connect.ClustersAt(connect.Servers(typed)), client.ObjectKeyFromObject(c.Object))
 }

@@ -17,7 +17,7 @@ import (
 
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/kit/hostname"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -180,7 +180,7 @@ func (r reader) clusterName(ctx context.Context, connection *natsv1beta1.NatsCon
 		return client.ObjectKeyFromObject(cluster).String()
 	}
 
-	host := kube.HostOf(cmp.Or(connect.Servers(connection)...))
+	host := hostname.Of(cmp.Or(connect.Servers(connection)...))
 	if domain := connection.Spec.JetStreamDomain; domain != "" {
 		return host + " (" + domain + ")"
 	}

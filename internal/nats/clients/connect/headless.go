@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/hostname"
 )
 
 // serviceAddress matches NAME.NAMESPACE.svc[.DOMAIN]:PORT.
@@ -19,5 +21,5 @@ func (dial headlessDialer) Dial(network, address string) (net.Conn, error) {
 	if parts == nil {
 		return nil, fmt.Errorf("%s is not the address of a Service", address)
 	}
-	return dial(network, parts[1]+"-headless"+parts[2])
+	return dial(network, parts[1]+hostname.HeadlessSuffix+parts[2])
 }

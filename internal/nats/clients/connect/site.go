@@ -2,7 +2,6 @@ package connect
 
 import (
 	"context"
-	"regexp"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -15,10 +14,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
-
-// localURL matches a Service of a NatsCluster, or one of its Pods. Another domain can lead to another cluster.
-var localURL = regexp.MustCompile(
-	`^(?:\w+://)?(?:(?:[^.]+\.)?([^.]+)-headless|([^.]+))\.([^.:]+)(?:\.svc(?:\.cluster\.local\.?)?)?(?::\d+)?$`)
 
 // Site completes site for the data behind a NatsConnection. It checks whether this Kubernetes cluster runs the servers
 // only if site does not already admit the marked cluster.
@@ -48,27 +43,6 @@ func Site(
 	return site, err
 }
 
-// ClusterOf returns the NatsCluster whose Service a connection's first URL would name. That resource may not exist.
-func ClusterOf(connection *natsv1beta1.NatsConnection) (key client.ObjectKey, isLocal bool) {
-	if len(connection.Spec.Servers) == 0 {
-		return key, false
-	}
-	return clusterAt(Servers(connection)[0])
-}
-
-func clusterAt(url string) (key client.ObjectKey, isLocal bool) {
-	parts := localURL.FindStringSubmatch(url)
-	if parts == nil {
-		return key, false
-	}
-
-	name := parts[1] // from the headless Service
-	if name == "" {
-		name = parts[2]
-	}
-	return client.ObjectKey{Namespace: parts[3], Name: name}, true
-}
-
 // NamesOnlyMissingClusters reports whether every server of a NatsConnection is a Service of this Kubernetes cluster
 // whose NatsCluster does not exist. That is also true of servers that Holdfast does not run, so it means that they are
 // gone only if they do not respond. It returns false after a failed read.
@@ -79,7 +53,7 @@ func NamesOnlyMissingClusters(ctx context.Context, cache, live client.Reader, na
 	}
 
 	return lists.All(Servers(connection), func(url string) bool {
-		key, isLocal := clusterAt(url)
+		key, isLocal := localClusterAt(url)
 		if !isLocal || !strings.Contains(url, ".svc") { // nats.example could be a public host
 			return false
 		}
@@ -96,12 +70,12 @@ func SoleCluster(ctx context.Context, cache, live client.Reader, name client.Obj
 		return client.ObjectKey{}, err
 	}
 
-	key, isLocal := ClusterOf(connection)
+	key, isAddressed := ClusterOf(connection)
 	isSame := func(url string) bool {
-		other, _ := clusterAt(url)
+		other, _ := localClusterAt(url)
 		return other == key
 	}
-	if !isLocal || !lists.All(Servers(connection), isSame) {
+	if !isAddressed || !lists.All(Servers(connection), isSame) {
 		return client.ObjectKey{}, nil
 	}
 
@@ -125,7 +99,7 @@ func readCluster(ctx context.Context, live client.Reader, key client.ObjectKey) 
 
 // runsAlone reports whether the URL and the domain lead only to the servers of a NatsCluster.
 func runsAlone(ctx context.Context, live client.Reader, url, domain string) (bool, error) {
-	key, isLocal := clusterAt(url)
+	key, isLocal := localClusterAt(url)
 	if !isLocal {
 		return false, nil
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/nats-io/nats.go"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -17,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 )
 
@@ -40,14 +40,8 @@ func (c Connector) listClusters(
 	ctx context.Context, conn *nats.Conn, selector fields.Selector, likely ...string,
 ) (Damage, error) {
 	var found Damage
-	namespaces := append([]string{metav1.NamespaceAll}, likely...)
-	for _, url := range conn.Opts.Servers {
-		if service, _, is := strings.Cut(url, ".svc"); is {
-			namespaces = append(namespaces, service[strings.LastIndex(service, ".")+1:])
-		}
-	}
-
-	for _, namespace := range slices.Compact(namespaces) {
+	namespaces := append([]string{metav1.NamespaceAll}, connect.Namespaces(conn.Opts.Servers, likely...)...)
+	for _, namespace := range namespaces {
 		var list clusterv1beta1.NatsClusterList
 		err := c.Live.List(ctx, &list, client.InNamespace(namespace), client.MatchingFieldsSelector{Selector: selector})
 		if err != nil && !apierrors.IsForbidden(err) && !meta.IsNoMatchError(err) {
