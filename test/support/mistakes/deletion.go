@@ -10,7 +10,11 @@ import (
 )
 
 // A deletion removes objects in the given order.
-type deletion struct{ objects manifests }
+type deletion struct {
+	objects manifests
+	// keepsAccess is true if another object takes over, so that no login ends.
+	keepsAccess bool
+}
 
 // chooseDeletion takes the kinds of deletion in turn, so that a short run has each.
 func chooseDeletion(number int, random *rand.Rand, all manifests) deletion {
@@ -55,7 +59,7 @@ func (d deletion) commit(ctx context.Context, in *Installation) (consequences, e
 
 	refusal := in.await(ctx, "the deleted logins to be refused", func(ctx context.Context) error {
 		for _, l := range logins {
-			if l.isEndedBy(done.touched) && in.tryEarlier(ctx, l) == nil {
+			if !d.keepsAccess && l.isEndedBy(done.touched) && in.tryEarlier(ctx, l) == nil {
 				return fmt.Errorf("%s still has access%s", l.name, in.describeWaits(ctx, deleted))
 			}
 		}

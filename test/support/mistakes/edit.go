@@ -87,11 +87,21 @@ func (e edit) commit(ctx context.Context, in *Installation) (done consequences, 
 	}
 
 	if e.slip == rename && refusal == nil { // the same commit prunes the old name
-		old := deletion{objects: in.manifests.where(func(m manifest) bool { return m.id() == e.original })}
-		_, pruneErr := old.commit(ctx, in)
-		err = errors.Join(err, pruneErr)
+		err = errors.Join(err, e.pruneOriginal(ctx, in))
 	}
 	return done, err
+}
+
+// pruneOriginal completes a rename. Nothing refers to a grant by its name, so no client may notice that of a grant.
+func (e edit) pruneOriginal(ctx context.Context, in *Installation) error {
+	old := deletion{
+		objects:     in.manifests.where(func(m manifest) bool { return m.id() == e.original }),
+		keepsAccess: strings.HasSuffix(e.object.GetKind(), "ReferenceGrant"),
+	}
+	if _, err := old.commit(ctx, in); err != nil || !old.keepsAccess {
+		return err
+	}
+	return in.checkAccess(ctx, probes)
 }
 
 // checkReacted returns an error until the controllers have seen the objects, and no cluster is still rolling them out.
