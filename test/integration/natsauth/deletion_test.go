@@ -146,7 +146,7 @@ func TestAccountIsNotEmptyWithoutASystemConnection(t *testing.T) {
 
 	connection := l.Build("NatsConnection", "auth-controller")
 	connection.Object["spec"] = env.Get(l, "auth-controller", l.Object("NatsConnection", "auth-controller")).Object["spec"]
-	l.Delete("NatsConnection", "auth-controller")
+	l.abandon("NatsConnection", "auth-controller")
 	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
 
 	team.edit(accountKind, "data", "limits: null")

@@ -307,7 +307,7 @@ func TestLostGrantIsReportedIfNoServerCanBeTold(t *testing.T) {
 	credentials := team.credentials("guest")
 	key := team.user("guest").PublicKey
 
-	l.Delete(operatorKind, "demo")
+	l.abandon(operatorKind, "demo")
 	l.awaitReady(accountKind, "orders", v1beta1.ReasonReferenceNotFound)
 	l.Delete(grantKind, "users")
 	team.awaitReady(userKind, "guest", v1beta1.ReasonReferenceNotPermitted)

@@ -253,7 +253,7 @@ func TestControllerSurvivesReplacementOfItsOwnSigningKey(t *testing.T) {
 	l.awaitReady(systemKind, "sys", v1beta1.ReasonDistributed)
 
 	t.Log("The controller's own user can be deleted and created again.")
-	l.removeAndWait(userKind, "auth-controller")
+	l.abandon(userKind, "auth-controller")
 	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonUnreachable)
 	l.addUser("auth-controller", "sys", "preset: auth-controller")
 	l.awaitDistributed("orders")

@@ -87,6 +87,26 @@ func (l *lab) removeAndWait(kind, name string) {
 	l.AwaitGone(kind, name)
 }
 
+// abandon deletes a prerequisite of revocations, with the consent that the NatsOperator's wait offers.
+func (l *lab) abandon(kind, name string) {
+	l.Helper()
+	l.Delete(kind, name)
+
+	var command []string
+	l.Eventually(func() []string {
+		for _, wait := range l.Waits(operatorKind, "demo") {
+			if wait.Gate == "AccountsAndUsersRevoked" {
+				command = wait.Remedies[len(wait.Remedies)-1].Command
+			}
+		}
+		return command
+	}).Should(gomega.ContainElement(gomega.ContainSubstring("=" + kind + "/")))
+
+	key, token, _ := strings.Cut(command[len(command)-1], "=")
+	l.Patch(l.Object(operatorKind, "demo"), fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, key, token))
+	l.AwaitGone(kind, name)
+}
+
 func (l *lab) operator() v1beta1.NatsOperatorStatus {
 	return env.Get(l, "demo", &v1beta1.NatsOperator{}).Status
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
@@ -61,6 +62,60 @@ func TestPruneEndsAccessAndCanBeUndone(t *testing.T) {
 			l.Must(l.checkRejected(admin))
 		})
 	}
+}
+
+// The prune pauses after the resources that a revocation needs, for longer than any grace period.
+func TestSlowPruneEndsAccess(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	shop := l.credentials("shop")
+	own := l.credentials("auth-controller")
+	conn := l.connect(0, shop)
+	manifests := l.sampleManifests()
+
+	l.Delete(operatorKind, "demo")
+	l.Delete(systemKind, "sys")
+	l.Delete("NatsConnection", "auth-controller")
+	l.Delete(userKind, "auth-controller")
+	const pause = 7 * time.Second
+	l.Consistently(l.Exists, pause).WithArguments(operatorKind, "demo").Should(gomega.BeTrue())
+	l.Expect(l.Waits(operatorKind, "demo")).To(gomega.ContainElement(gomega.HaveField("Gate", "AccountsAndUsersRevoked")))
+	l.removeAndWait(userKind, "shop")
+
+	l.awaitLockedOut(conn, shop)
+	l.KubectlWith(manifests, "delete", "--ignore-not-found", "--timeout="+timeout.String())
+	l.Must(l.checkRejected(own))
+	l.Expect(l.unrevokedKeys()).To(gomega.BeEmpty())
+}
+
+func TestPrerequisiteOfLivingUsersReturnsAfterAnApplyOrGoesWithAConsent(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	shop := l.credentials("shop")
+	own := l.credentials("auth-controller")
+
+	for _, manifest := range l.sampleManifests() {
+		if manifest.GetKind() != operatorKind && manifest.GetName() != "auth-controller" {
+			continue
+		}
+		read := func() *unstructured.Unstructured { return env.Get(l, manifest.GetName(), manifest.DeepCopy()) }
+		deleted := read()
+		l.Delete(manifest.GetKind(), manifest.GetName())
+		l.Eventually(func() map[string]string { return read().GetAnnotations() }).
+			Should(gomega.HaveKey(v1beta1.AnnotationDeletionPending))
+
+		env.DeployTools["kubectl"](&l.Fixture, manifest)
+
+		l.AwaitSuccessor(manifest.GetKind(), deleted)
+		l.Await(operatorKind, "demo", v1beta1.ConditionConnected, v1beta1.ReasonConnected)
+	}
+	l.Must(l.checkRejected(own))
+	l.Eventually(l.Waits).WithArguments(operatorKind, "demo").Should(gomega.BeEmpty())
+
+	l.abandon(operatorKind, "demo")
+	l.connect(0, shop)
 }
 
 func TestApplyingAgainCancelsAnAccountsDeletionWithEveryTool(t *testing.T) {

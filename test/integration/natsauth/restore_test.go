@@ -324,7 +324,7 @@ func TestRecordsOfUnrevokedKeysEndWithTheRecovery(t *testing.T) {
 	revoked := l.credentials("shop")
 	saved := l.backup()
 	lost := l.account("removed").PublicKey
-	l.Delete(operatorKind, "demo")
+	l.abandon(operatorKind, "demo")
 	l.awaitReady(accountKind, "orders", v1beta1.ReasonReferenceNotFound)
 
 	l.removeAndWait(userKind, "shop")
@@ -350,7 +350,7 @@ func TestAccountWithAStreamOutlastsTheSystemUser(t *testing.T) {
 	old := l.credentials("auth-controller")
 	l.addStream(conn, jetstream.MemoryStorage)
 	saved := l.backup().only("^Nats.*/auth-controller")
-	l.removeAndWait(userKind, "auth-controller")
+	l.abandon(userKind, "auth-controller")
 
 	l.Delete("NatsConnection", "auth-controller")
 	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)

@@ -43,9 +43,10 @@ const (
 	//   - Value: The NatsAccount's name
 	AnnotationAcceptStreamAccessLoss = "auth.nats.mikluko.io/accept-stream-access-loss"
 	// AnnotationAcceptRevocationLoss gives up the servers of an earlier system connection. If they still run, they keep
-	// accepting the users and accounts that are revoked after the change.
+	// accepting the users and accounts that are revoked after the change. It also lets a deleted NatsOperator,
+	// NatsSystemAccount, system connection or user of that connection go before the accounts and users are revoked.
 	//   - On: NatsOperator
-	//   - Value: The value in the message of the Connected condition
+	//   - Value: The value in the NatsOperator's status.waits
 	AnnotationAcceptRevocationLoss = "auth.nats.mikluko.io/accept-revocation-loss"
 	// AnnotationForceUnencryptedCallout allows an auth callout without an xkey, whose requests other clients and the
 	// streams of the account can capture.
@@ -58,8 +59,8 @@ const (
 	FinalizerDelete = "auth.nats.mikluko.io/delete"
 	// FinalizerRevoke keeps a NatsUser until its keys are revoked and its clients are disconnected.
 	FinalizerRevoke = "auth.nats.mikluko.io/revoke"
-	// FinalizerRevocation keeps a NatsOperator, its NatsSystemAccount and its NatsConnection until the accounts and users
-	// that are deleted with them are revoked.
+	// FinalizerRevocation keeps a NatsOperator, its NatsSystemAccount and its NatsConnection until their accounts and
+	// users are deleted and revoked.
 	FinalizerRevocation = "auth.nats.mikluko.io/revocation"
 )
 

@@ -128,7 +128,7 @@ func (k keeper) finalize(ctx context.Context, object client.Object, operators []
 			return outcome.Failed(err)
 		}
 		if isNeeded {
-			return outcome.Retry(prerequisitePoll, "accounts or users are being revoked")
+			return outcome.Retry(prerequisitePoll, "accounts or users have yet to be revoked")
 		}
 	}
 

@@ -49,6 +49,7 @@ func (r *shared) startOperator(s *resource.Session, operator *v1beta1.NatsOperat
 			s.RemoveConditions(v1beta1.ConditionRetiringKeysInUse) // a stale False would report the rotation as complete
 		}
 		unreported := o.reportConnection(ctx)
+		o.reportLeaving(ctx)
 		unsaved := o.history.saveOperator(ctx, operator, active)
 		return cmp.Or(resource.IgnoreProblem(unsaved), unreported, err, unsent, unsaved)
 	}}

@@ -27,6 +27,9 @@ const (
 	maxServerIDs   = 8
 )
 
+// tokenDigestLength is the length of the digests in the tokens of accept-revocation-loss.
+const tokenDigestLength = 8
+
 // gateEarlierServers waits for the user to give up the servers of an earlier system connection, or to return to them.
 var gateEarlierServers = wait.Gate{Name: "EarlierServersRetired", Reason: v1beta1.ReasonSystemConnectionChanged}
 
@@ -76,9 +79,8 @@ func namesOf(connections []v1beta1.SystemConnection) []string {
 // acceptRevocationLoss returns a consent whose token also identifies the servers, so that an annotation that stays on
 // the NatsOperator does not give up later ones.
 func acceptRevocationLoss(operator *v1beta1.NatsOperator, earlier []v1beta1.SystemConnection) consent.Consent {
-	const digestLength = 8
 	tokens := lists.Map(earlier, func(connection v1beta1.SystemConnection) string {
-		return keyOf(connection).String() + "/" + digest.Of(connection.ServerIDs)[:digestLength]
+		return keyOf(connection).String() + "/" + digest.Of(connection.ServerIDs)[:tokenDigestLength]
 	})
 	return consent.Consent{
 		On:    operator,

@@ -3,24 +3,37 @@ package controller
 import (
 	"context"
 	"slices"
+	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/leader"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
 )
 
 // A revocation has four prerequisites: the NatsOperator, its NatsSystemAccount, its system connection, and the NatsUser
-// with which that connection logs in. A prune deletes them together with the accounts and users, in any order. They
-// therefore stay until those are gone. The login is revoked last, and the other three wait for it too.
+// with which that connection logs in. A prune deletes them together with the accounts and users, in any order and at
+// any pace. They therefore stay until those are gone. The login is revoked last, and the other three wait for it too.
+
+// gateDependents waits for the deletion of the accounts and users that could not be revoked without a deleted
+// NatsOperator, NatsSystemAccount, system connection or user of that connection.
+var gateDependents = wait.Gate{Name: "AccountsAndUsersRevoked", Patience: wait.Brief, Reason: v1beta1.ReasonRevoking}
 
 // isNeeded reports whether a deleted prerequisite must stay for the revocations under a NatsOperator.
 func (r *shared) isNeeded(
@@ -30,22 +43,89 @@ func (r *shared) isNeeded(
 	if err != nil {
 		return true, err
 	}
+	if len(dependents) == 0 || abandonDependents(operator, r.listLeaving(ctx, operator)).Given() {
+		return false, nil
+	}
 
+	isNew := len(operator.Status.Conditions) == 0 && !isDeleting(operator)
+	if isNew { // its keys and servers are not known yet
+		return true, nil
+	}
+
+	isBrief, err := r.waitsBriefly(ctx, prerequisite, operator)
+	if err != nil {
+		return true, err
+	}
 	deleted := r.clock.Since(prerequisite.GetDeletionTimestamp().Time)
 	running := r.clock.Since(leader.Since(ctx, r.started()))
-	if !pendingrevocation.Holds(dependents, deleted, running) {
+	if isBrief && !pendingrevocation.Holds(dependents, deleted, running) {
 		return false, nil
 	}
 	return r.canRevoke(ctx, operator)
 }
 
+// waitsBriefly reports whether a deleted prerequisite waits only for the revocations that have begun, and for a limited
+// time. That is so if it will be created again, if no server has ever answered, or if its namespace is being deleted,
+// which also deletes the Secrets that a revocation needs.
+func (r *shared) waitsBriefly(
+	ctx context.Context, prerequisite client.Object, operator *v1beta1.NatsOperator,
+) (bool, error) {
+	isApplied := canceldeletion.Canceller{Annotation: v1beta1.AnnotationDeletionPending}.IsRequested(prerequisite)
+	if isApplied || len(operator.Status.SystemConnections) == 0 {
+		return true, nil
+	}
+
+	var namespace corev1.Namespace
+	err := r.applier.Reader.Get(ctx, client.ObjectKey{Name: prerequisite.GetNamespace()}, &namespace)
+	if apierrors.IsForbidden(err) { // the controller's Role ends with a watched namespace
+		return true, nil
+	}
+	return isDeleting(&namespace), err
+}
+
+// abandonDependents returns the consent to delete the prerequisites in leaving before the accounts and users. Its token
+// identifies those objects, so that an annotation that stays on the NatsOperator does not cover their successors.
+func abandonDependents(operator *v1beta1.NatsOperator, leaving []client.Object) consent.Consent {
+	tokens := lists.Map(leaving, func(object client.Object) string {
+		return refs.Of(object).Kind + "/" + digest.Of(object.GetUID())[:tokenDigestLength]
+	})
+	return consent.Consent{
+		On:    operator,
+		Key:   v1beta1.AnnotationAcceptRevocationLoss,
+		Token: strings.Join(tokens, ","),
+		List:  true,
+		Loss:  loss.Loss{loss.Whole("later revocations of the accounts and users of NatsOperator", operator.Name)},
+	}
+}
+
+// awaitDependents returns the wait of the deleted prerequisites in leaving.
+func awaitDependents(operator *v1beta1.NatsOperator, leaving []client.Object) wait.Wait {
+	names := lists.Map(leaving, func(object client.Object) string { return refs.Of(object).String() })
+	return gateDependents.Closedf(
+		"The deletion of %s waits until the accounts and users of %s are deleted and revoked.",
+		msgfmt.Names(names), refs.Of(operator)).With(
+		canceldeletion.Remedy,
+		wait.Do("To finish it, delete those NatsAccounts and NatsUsers, and keep the servers running until they are gone"),
+		abandonDependents(operator, leaving).Remedy("To finish it and leave their credentials valid, run"))
+}
+
+// reportLeaving publishes the wait of the NatsOperator's deleted prerequisites.
+func (o *operatorRun) reportLeaving(ctx context.Context) {
+	if leaving := o.listLeaving(ctx, o.operator); len(leaving) > 0 {
+		o.AddWaits(wait.Operation{Name: "Deletion"}.Waits(awaitDependents(o.operator, leaving))...)
+		o.RequeueAfter(o.RetryPeriod)
+	}
+}
+
 // listDependents returns the NatsOperator's accounts and users that have a finalizer, apart from one object.
+// Those whose access has already ended, as after the loss of a grant, count only while they are being deleted.
 func (r *shared) listDependents(
 	ctx context.Context, operator *v1beta1.NatsOperator, except client.Object,
 ) ([]pendingrevocation.Dependent, error) {
 	var dependents []pendingrevocation.Dependent
-	add := func(object client.Object, finalizer string) {
-		if controllerutil.ContainsFinalizer(object, finalizer) && object.GetUID() != except.GetUID() {
+	add := func(object client.Object, finalizer string, hasAccess bool) {
+		isGuarded := controllerutil.ContainsFinalizer(object, finalizer) && object.GetUID() != except.GetUID()
+		if isGuarded && (hasAccess || isDeleting(object)) {
 			// Every deletion counts as blocked, because a tenant could otherwise keep a prerequisite with new ones.
 			dependents = append(dependents, pendingrevocation.Dependent{Deleted: isDeleting(object), Blocked: true})
 		}
@@ -56,7 +136,7 @@ func (r *shared) listDependents(
 		return nil, err
 	}
 	for _, view := range accounts {
-		add(view.Object, v1beta1.FinalizerDelete)
+		add(view.Object, v1beta1.FinalizerDelete, view.JWT != "")
 	}
 
 	for _, id := range append(lists.Map(accounts, refs.Account.ID), refs.SystemAccountOf(operator)) {
@@ -65,7 +145,8 @@ func (r *shared) listDependents(
 			return nil, err
 		}
 		for i := range users.Items {
-			add(&users.Items[i], v1beta1.FinalizerRevoke)
+			user := &users.Items[i]
+			add(user, v1beta1.FinalizerRevoke, user.Status.PublicKey != "" || len(user.Status.ReplacedKeys) > 0)
 		}
 	}
 	return dependents, nil
@@ -112,6 +193,11 @@ func (r *shared) isNeededLogin(ctx context.Context, user *v1beta1.NatsUser, acco
 
 // isLeaving reports whether one of the NatsOperator's prerequisites is being deleted.
 func (r *shared) isLeaving(ctx context.Context, operator *v1beta1.NatsOperator) bool {
+	return len(r.listLeaving(ctx, operator)) > 0
+}
+
+// listLeaving returns the NatsOperator's prerequisites that are being deleted.
+func (r *shared) listLeaving(ctx context.Context, operator *v1beta1.NatsOperator) []client.Object {
 	var (
 		system     v1beta1.NatsSystemAccount
 		connection natsv1beta1.NatsConnection
@@ -123,8 +209,32 @@ func (r *shared) isLeaving(ctx context.Context, operator *v1beta1.NatsOperator) 
 	_ = r.cache.Get(ctx, r.rosters.connectionOf(operator), &connection)
 	r.list(ctx, &users, refs.To(refs.SystemAccountOf(operator)))
 
-	isDeletedLogin := func(user v1beta1.NatsUser) bool { return isDeleting(&user) && r.isLogin(ctx, &user, operator) }
-	return slices.ContainsFunc([]metav1.Object{operator, &system, &connection}, func(object metav1.Object) bool {
-		return object.GetDeletionTimestamp() != nil
-	}) || slices.ContainsFunc(users.Items, isDeletedLogin)
+	leaving := lists.Filter([]client.Object{operator, &system, &connection}, isDeleting)
+	for i := range users.Items {
+		if user := &users.Items[i]; isDeleting(user) && r.isLogin(ctx, user, operator) {
+			leaving = append(leaving, user)
+		}
+	}
+	return leaving
+}
+
+// operatorsNeeding maps a deleted NatsConnection or NatsUser to the NatsOperators whose prerequisite it may be.
+func (r *shared) operatorsNeeding(ctx context.Context, object client.Object) (requests []reconcile.Request) {
+	if !isDeleting(object) {
+		return nil
+	}
+
+	var operators v1beta1.NatsOperatorList
+	r.list(ctx, &operators, client.UnsafeDisableDeepCopy)
+	for i := range operators.Items {
+		operator := &operators.Items[i]
+		needs := r.rosters.connectionOf(operator) == client.ObjectKeyFromObject(object)
+		if user, isUser := object.(*v1beta1.NatsUser); isUser {
+			needs = r.isLogin(ctx, user, operator)
+		}
+		if needs {
+			requests = append(requests, requestFor(ctx, refs.Of(operator))...)
+		}
+	}
+	return requests
 }

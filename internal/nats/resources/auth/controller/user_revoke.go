@@ -64,9 +64,12 @@ func (u *userRun) awaitOtherRevocations(ctx context.Context) error {
 	if err != nil || !isNeeded {
 		return err
 	}
-	return resource.Waiting(v1beta1.ReasonRevoking,
-		"The system connection needs this user until the other deleted users and accounts are revoked.").
-		With(u.Account.Operator().Inspect(v1beta1.ConditionConnected)).After(prerequisitePoll)
+
+	operator, err := peekOperator(ctx, u.cache, u.Account.Operator())
+	if err != nil {
+		return err
+	}
+	return resource.Blocked(awaitDependents(operator, u.listLeaving(ctx, operator))).After(prerequisitePoll)
 }
 
 // awaitRevocation returns a problem until the journalled keys are revoked and disconnected, or reported as unrevoked.

@@ -66,6 +66,8 @@ func (r *shared) addControllers(
 		Watches(&v1beta1.NatsAccount{}, r.enqueueAfterLastRemoval()).
 		Watches(&v1beta1.NatsSystemAccount{}, r.enqueueReferrers(operators)).
 		Watches(&v1beta1.NatsAccount{}, enqueueRecordOwner(v1beta1.KindNatsOperator)).
+		Watches(&natsv1beta1.NatsConnection{}, handler.EnqueueRequestsFromMapFunc(r.operatorsNeeding)).
+		Watches(&v1beta1.NatsUser{}, handler.EnqueueRequestsFromMapFunc(r.operatorsNeeding)).
 		WatchesRawSource(r.watchRosters(requestFor))
 	operatorErr := complete(ctx, loops, operatorController, resource.Kind[*v1beta1.NatsOperator]{
 		Object:       &v1beta1.NatsOperator{},
