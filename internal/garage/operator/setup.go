@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/orphan"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/tenants"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
@@ -33,7 +34,7 @@ func cached() map[client.Object]cache.ByObject {
 	for _, object := range []client.Object{
 		&v1beta1.GarageBucket{}, &v1beta1.GarageKey{}, &v1beta1.GarageAdminToken{}, &v1beta1.GarageReferenceGrant{},
 	} {
-		cached[object] = cache.ByObject{Transform: cache.TransformStripManagedFields()}
+		cached[object] = cache.ByObject{Transform: canceldeletion.TrimManagedFields}
 	}
 	return cached
 }

@@ -65,7 +65,7 @@ func (c Canceller) Cancel(
 		return false, nil
 	}
 
-	live := reflect.New(reflect.TypeOf(object).Elem()).Interface().(client.Object) // the cache has no managed fields
+	live := reflect.New(reflect.TypeOf(object).Elem()).Interface().(client.Object)
 	err := reader.Get(ctx, client.ObjectKeyFromObject(object), live)
 	switch {
 	case apierrors.IsForbidden(err): // a watched namespace is being deleted, so there can be no successor

@@ -23,9 +23,12 @@ const (
 	fieldManager = "holdfast-pending-deletion"
 )
 
-// Mark annotates an object whose deletion waits, so that a later apply can be seen. A second call writes nothing.
+var lastAppliedPath = fieldpath.MakePathOrDie("metadata", "annotations", corev1.LastAppliedConfigAnnotation)
+
+// Mark annotates an object whose deletion waits, so that a later apply can be seen. A second call writes nothing,
+// and neither does one after an apply.
 func (c Canceller) Mark(ctx context.Context, object client.Object) error {
-	if c.isMarked(object) {
+	if c.isMarked(object) || c.IsRequested(object) {
 		return nil
 	}
 
@@ -51,14 +54,52 @@ func (c Canceller) isMarked(object client.Object) bool {
 	return isAnnotated && uid == string(object.GetUID())
 }
 
-// IsRequested reports whether the manifest was applied after Mark.
+// IsRequested reports whether the manifest is known to have been applied since the deletion began. Before Mark, only
+// an apply that changes something leaves a trace. An empty annotation, which a user sets to go on with a cancelled
+// deletion, discards the earlier applies.
 func (c Canceller) IsRequested(object client.Object) bool {
-	return c.isMarked(object) && WasApplied(object)
+	if c.isMarked(object) {
+		return !strings.HasSuffix(object.GetAnnotations()[corev1.LastAppliedConfigAnnotation], unapplied)
+	}
+
+	uid, isAnnotated := object.GetAnnotations()[c.Annotation]
+	isResumed := isAnnotated && uid == ""
+	deleted := object.GetDeletionTimestamp()
+	if c.Annotation == "" || deleted == nil || isResumed {
+		return false
+	}
+	return slices.ContainsFunc(object.GetManagedFields(), func(entry metav1.ManagedFieldsEntry) bool {
+		return deleted.Before(entry.Time) && appliesManifest(entry)
+	})
 }
 
-// WasApplied is IsRequested for an object that is known to be marked.
-func WasApplied(object client.Object) bool {
-	return !strings.HasSuffix(object.GetAnnotations()[corev1.LastAppliedConfigAnnotation], unapplied)
+// appliesManifest reports whether a field manager applies the spec, on the server side or as kubectl's client side
+// does. A patch or an edit does not count.
+func appliesManifest(entry metav1.ManagedFieldsEntry) bool {
+	set := fieldsOf(entry)
+	isApply := entry.Operation == metav1.ManagedFieldsOperationApply || set.Has(lastAppliedPath)
+	return isApply && countSpecFields(set) > 0
+}
+
+// TrimManagedFields is a cache transform that drops the managed fields unless IsRequested needs them.
+func TrimManagedFields(cached any) (any, error) {
+	object, ok := cached.(metav1.Object)
+	if ok && object.GetManagedFields() != nil && object.GetDeletionTimestamp() == nil {
+		object.SetManagedFields(nil)
+	}
+	return cached, nil
+}
+
+func fieldsOf(entry metav1.ManagedFieldsEntry) *fieldpath.Set {
+	set := &fieldpath.Set{}
+	if entry.FieldsV1 != nil {
+		_ = set.FromJSON(entry.FieldsV1.GetRawReader()) // the API server has encoded it
+	}
+	return set
+}
+
+func countSpecFields(set *fieldpath.Set) int {
+	return set.WithPrefix(fieldpath.FieldNameElement("spec")).Size()
 }
 
 func annotate(object client.Object, key, value string) {
@@ -74,12 +115,11 @@ func handToApplier(entries []metav1.ManagedFieldsEntry) []metav1.ManagedFieldsEn
 	var owned *fieldpath.Set
 	most := 0
 	for i, entry := range entries {
-		set := &fieldpath.Set{}
-		if entry.Operation != metav1.ManagedFieldsOperationApply || entry.FieldsV1 == nil {
+		if entry.Operation != metav1.ManagedFieldsOperationApply {
 			continue
 		}
-		_ = set.FromJSON(entry.FieldsV1.GetRawReader()) // the API server has encoded it
-		if size := set.WithPrefix(fieldpath.FieldNameElement("spec")).Size(); size > most {
+		set := fieldsOf(entry)
+		if size := countSpecFields(set); size > most {
 			applier = &entries[i]
 			owned = set
 			most = size
@@ -89,7 +129,7 @@ func handToApplier(entries []metav1.ManagedFieldsEntry) []metav1.ManagedFieldsEn
 		return entries
 	}
 
-	owned.Insert(fieldpath.MakePathOrDie("metadata", "annotations", corev1.LastAppliedConfigAnnotation))
+	owned.Insert(lastAppliedPath)
 	text, _ := owned.ToJSON() // it was decoded from JSON
 	applier.FieldsV1 = metav1.NewFieldsV1(string(text))
 	return slices.DeleteFunc(entries, func(entry metav1.ManagedFieldsEntry) bool { return entry.Manager == fieldManager })

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -53,6 +54,23 @@ func (l *fixture) deletingCluster() *v1beta2.GarageCluster {
 	return cluster
 }
 
+func (l *fixture) addPodOfOnlyNode() *corev1.Pod {
+	l.Helper()
+	set := env.Get(l, onlyNode, &appsv1.StatefulSet{})
+	pod := &corev1.Pod{ObjectMeta: set.Spec.Template.ObjectMeta, Spec: set.Spec.Template.Spec}
+	pod.Name = onlyNode + "-0"
+	pod.OwnerReferences = []metav1.OwnerReference{
+		*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")),
+	}
+	for _, pvc := range set.Spec.VolumeClaimTemplates {
+		claim := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: render.PVCName(pvc.Name, onlyNode)}
+		pod.Spec.Volumes = append(pod.Spec.Volumes,
+			corev1.Volume{Name: pvc.Name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: claim}})
+	}
+	l.Add(pod)
+	return pod
+}
+
 // orphanDependents does what the garbage collector does for an owner that was deleted with orphan propagation.
 func (l *fixture) orphanDependents(owner client.Object) {
 	l.Helper()
@@ -72,6 +90,49 @@ func (l *fixture) orphanDependents(owner client.Object) {
 	l.Expect(controllerutil.RemoveFinalizer(owner, metav1.FinalizerOrphanDependents)).To(gomega.BeTrue())
 
 	l.Expect(l.Client.Update(l.Context(), owner)).To(gomega.Succeed())
+}
+
+// The operator is down during both the deletion and the apply, or only during the apply.
+func TestApplyingAgainKeepsThePVCsOfADeletedCluster(t *testing.T) {
+	for name, c := range map[string]struct {
+		tool     string
+		isMarked bool
+	}{
+		"unchanged, after the teardown began": {tool: "kubectl", isMarked: true},
+		"changed, client-side":                {tool: "kubectl"},
+		"changed, server-side":                {tool: "Argo CD"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tier.Exhaustive(t)
+			t.Parallel()
+			l := newFixture(t)
+			stop := l.startController(controllerOptions{})
+			cluster := l.deletingCluster()
+			manifest := l.Object(v1beta2.KindGarageCluster, cluster.Name)
+			manifest.Object["spec"] = env.Get(l, cluster.Name, manifest.DeepCopy()).Object["spec"]
+			env.DeployTools[c.tool](&l.Fixture, manifest)
+			if c.isMarked {
+				pod := l.addPodOfOnlyNode() // the teardown waits for it
+				l.Delete(v1beta2.KindGarageCluster, cluster.Name)
+				l.AwaitGone("StatefulSet", onlyNode)
+				stop()
+				l.Must(l.Client.Delete(t.Context(), pod, client.GracePeriodSeconds(0)))
+			} else {
+				stop()
+				l.Delete(v1beta2.KindGarageCluster, cluster.Name)
+				deleted := env.Get(l, cluster.Name, manifest.DeepCopy()).GetDeletionTimestamp()
+				l.Eventually(time.Since).WithArguments(deleted.Time).Should(gomega.BeNumerically(">", time.Second))
+				manifest.SetLabels(map[string]string{"revision": "2"})
+			}
+
+			env.DeployTools[c.tool](&l.Fixture, manifest)
+			l.startController(controllerOptions{})
+
+			l.AwaitSuccessor(v1beta2.KindGarageCluster, cluster)
+			l.Expect(l.pvcs()).To(gomega.And(gomega.HaveLen(2), gomega.HaveEach(
+				gomega.HaveField("DeletionTimestamp", gomega.BeNil()))))
+		})
+	}
 }
 
 // An orphan deletion keeps the workload and the PVCs, whether the operator or the garbage collector sees it first.

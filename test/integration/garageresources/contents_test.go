@@ -137,7 +137,7 @@ func TestFailedCancellationDeletesNoObject(t *testing.T) {
 	f.Expect(f.await(bucketKind, "photos", v1beta1.ReasonBucketNotEmpty)).To(gomega.ContainSubstring("is cancelled"))
 	f.Expect(f.s3("app", "photos").List(t.Context(), f.server)).To(gomega.HaveLen(1))
 
-	f.Patch(f.Object(bucketKind, "photos"), `{"metadata":{"annotations":{"`+v1beta1.AnnotationDeletionPending+`":null}}}`)
+	f.Patch(f.Object(bucketKind, "photos"), `{"metadata":{"annotations":{"`+v1beta1.AnnotationDeletionPending+`":""}}}`)
 	f.AwaitGone(bucketKind, "photos")
 	f.Expect(f.admin.ListBucketIDs(t.Context())).To(gomega.BeEmpty())
 }

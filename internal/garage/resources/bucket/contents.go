@@ -49,7 +49,7 @@ const (
 	emptyingCause = "the GarageBucket is deleted with spec.deleteContents"
 	partlyDeleted = "The bucket may lack objects, because the deletion of its contents was stopped halfway."
 	// withoutCancellation is the part of a merge patch that makes a deletion start over.
-	withoutCancellation = `"metadata":{"annotations":{"` + v1beta1.AnnotationDeletionPending + `":null}}`
+	withoutCancellation = `"metadata":{"annotations":{"` + v1beta1.AnnotationDeletionPending + `":""}}`
 )
 
 var keepRest = wait.EditSpec("To keep what is not deleted yet, set spec.deletionPolicy to Retain")
@@ -64,7 +64,7 @@ func isCancellable(bucket *v1beta1.GarageBucket) bool {
 }
 
 func isCancelled(bucket *v1beta1.GarageBucket) bool {
-	return isCancellable(bucket) && canceldeletion.WasApplied(bucket)
+	return canceldeletion.Canceller{Annotation: v1beta1.AnnotationDeletionPending}.IsRequested(bucket)
 }
 
 // deleteContents takes the next step for the observed bucket, which is not empty. It returns a Problem until the bucket

@@ -23,6 +23,7 @@
 // A federated site counts as deleted only with deletionPolicy Destroy, or once package retiresite has completed.
 //
 // Orphan deletion of a GarageCluster or GarageNode stops no workload and deletes no PVC, whatever the retention policy.
+// Once a deleted GarageCluster's manifest is applied again, the remaining PVCs of its storage nodes are retained too.
 //
 // # PVCs
 //

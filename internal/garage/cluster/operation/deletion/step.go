@@ -371,11 +371,12 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 	return built
 }
 
-// alwaysRetains reports whether the node was lost or cycled, in which case the retention policy does not apply.
+// alwaysRetains reports whether the node was lost or cycled, or its cluster's deletion was cancelled. The retention
+// policy then does not apply.
 func alwaysRetains(cluster *v1beta2.GarageCluster, node observe.Node, built Node) bool {
 	lost := built.recordedAsLost() || built.abandoned()
 	cycled := node.CycleRequested() && cluster.DeletionTimestamp == nil
-	return lost || cycled
+	return lost || cycled || isApplied(cluster)
 }
 
 // isScaledDown reports whether whenScaled, rather than whenDeleted, applies to the node's PVCs. Deleting the

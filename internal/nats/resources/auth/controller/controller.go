@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -111,7 +112,7 @@ func Cached() map[client.Object]cache.ByObject {
 		&natsv1beta1.NatsOperatorTrust{}, &natsv1beta1.NatsAccountTrust{},
 		&natsv1beta1.NatsReferenceGrant{}, &natsv1beta1.NatsConnection{},
 	} {
-		cached[kind] = cache.ByObject{Transform: cache.TransformStripManagedFields()}
+		cached[kind] = cache.ByObject{Transform: canceldeletion.TrimManagedFields}
 	}
 	return cached
 }

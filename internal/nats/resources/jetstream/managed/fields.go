@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 )
 
@@ -25,11 +26,12 @@ func (r Resource) SetByUser(declared config.Config) []string {
 	})
 }
 
-// TrimManagedFields is a cache transform that drops the managed fields unless SetByUser needs them.
+// TrimManagedFields is a cache transform that drops the managed fields unless SetByUser or the cancellation of a
+// deletion needs them.
 func TrimManagedFields(cached any) (any, error) {
 	object, ok := cached.(metav1.Object)
-	if ok && object.GetManagedFields() != nil && len(filledIn(object)) == 0 {
-		object.SetManagedFields(nil)
+	if ok && len(filledIn(object)) == 0 {
+		return canceldeletion.TrimManagedFields(cached)
 	}
 	return cached, nil
 }
