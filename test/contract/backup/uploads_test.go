@@ -57,6 +57,20 @@ func TestOnlyMissingLeavesAKeyWithAnUploadInPartsAlone(t *testing.T) {
 	}
 }
 
+// If this fails, a restore can leave the check for a missing key to Garage.
+func TestGarageIgnoresTheConditionOfAWrite(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	b := startGarage(t).bucket("source")
+	b.put("key", "first")
+
+	must.Get(b.client.PutObject(t.Context(), &s3.PutObjectInput{
+		Bucket: &b.name, Key: new("key"), Body: strings.NewReader("second"), IfNoneMatch: new("*"),
+	}))
+
+	expectEqual(t, "content", string(b.get("key")), "second")
+}
+
 func TestOnlyMissingIgnoresTheUploadThatAnEarlierJobHasLeft(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()
