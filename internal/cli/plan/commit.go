@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -73,6 +74,8 @@ func (c commit) addIfReferable(manifest *unstructured.Unstructured, namespace st
 		c.add(typed)
 	case *corev1.Namespace:
 		typed.Namespace = ""
+		typed.UID = "planned" // these tell a new namespace from an earlier one of its name
+		typed.CreationTimestamp = metav1.Now()
 		typed.Labels = merged(typed.Labels, map[string]string{corev1.LabelMetadataName: typed.Name})
 		c.add(typed)
 	case *corev1.Secret:

@@ -22,7 +22,7 @@ import (
 
 // recreateNamespace deletes a tenant's namespace with its bucket "photos" and its key "app", and creates it again. It
 // does the work of the namespace controller, which the test API server lacks, and leaves the operator's Role.
-func (f *fixture) recreateNamespace() {
+func (f *fixture) recreateNamespace(meanwhile ...func()) {
 	f.Helper()
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}}
 	f.Must(f.Client.Delete(f.Context(), namespace))
@@ -37,6 +37,9 @@ func (f *fixture) recreateNamespace() {
 	const resolution = 3 * time.Second
 	f.Consistently(func() error { return f.Client.Get(f.Context(), client.ObjectKeyFromObject(namespace), namespace) },
 		resolution).ShouldNot(gomega.Succeed())
+	for _, act := range meanwhile {
+		act()
+	}
 	f.Must(f.Client.Create(f.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}}))
 	f.Eventually(func() error { // admission may still know the namespace as terminating
 		return f.Client.Create(f.Context(), f.Object("ConfigMap", "admitted"), client.DryRunAll)
@@ -97,6 +100,49 @@ func TestFormerTeamsDataNeedsTheOwnersConsent(t *testing.T) {
 			tenant.await(keyKind, "app", v1beta1.ReasonSynced)
 			f.Expect(tenant.bucket("photos").BucketID).To(gomega.Equal(id))
 			f.Expect(tenant.s3("app", "photos").list()).To(gomega.Succeed())
+		})
+	}
+}
+
+// The operator has no record of the team, as after an upgrade. The new grant is older than the new namespace.
+func TestTeamThatLeftUnrecordedIsAFormerTeam(t *testing.T) {
+	const team = "from: [{kind: GarageBucket, namespace: %[1]s}, {kind: GarageKey, namespace: %[1]s}], " +
+		"to: [{kind: GarageCluster}]"
+	for name, c := range map[string]struct {
+		isRemoved bool
+		want      string
+	}{
+		"removed with its grant": {isRemoved: true, want: v1beta1.ReasonFormerTeam},
+		"deleted by accident":    {want: v1beta1.ReasonSynced},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tier.Exhaustive(t)
+			t.Parallel()
+			f := newFixture(t, 1, rbacv1.PolicyRule{
+				APIGroups: []string{""}, Resources: []string{"namespaces"}, Verbs: []string{"get"},
+			})
+			f.startOperator(nil, nil)
+			f.startServer()
+			tenant := f.tenant(1)
+			f.apply(grantKind, "team", team, tenant.Namespace)
+			tenant.ready(bucketKind, "photos", "")
+			tenant.ready(keyKind, "app", readWrite)
+			const record = "garage-tenant-history"
+			f.Eventually(f.Exists).WithArguments("ConfigMap", record).Should(gomega.BeTrue())
+
+			tenant.recreateNamespace(func() {
+				f.Delete("ConfigMap", record)
+				if c.isRemoved {
+					f.Delete(grantKind, "team")
+					f.apply(grantKind, "team", team, tenant.Namespace)
+				}
+				f.Consistently(f.Exists, time.Second).WithArguments("ConfigMap", record).Should(gomega.BeFalse())
+			})
+			tenant.ready(keyKind, "app", "")
+			f.Eventually(f.Exists).WithArguments("ConfigMap", record).Should(gomega.BeTrue())
+			tenant.apply(bucketKind, "photos", "")
+
+			tenant.await(bucketKind, "photos", c.want)
 		})
 	}
 }

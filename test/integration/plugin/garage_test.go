@@ -11,6 +11,7 @@ import (
 
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -45,13 +46,13 @@ func (f *fixture) startAnyGarage(replicas, factor int) string {
 	return text
 }
 
-// startGarageOperator is startGarage without applying the manifest.
-func (f *fixture) startGarageOperator(replicas, factor int) string {
+// startGarageOperator is startGarage without applying the manifest. The operator also watches the tenants.
+func (f *fixture) startGarageOperator(replicas, factor int, tenants ...string) string {
 	f.startNodes(kubelet.DefaultGarageFromEnv(f.TB))
 	f.install("holdfast-garage", "controller.image.repository=a,controller.garageImage="+garageImage)
 	operator := garageenv.NewProgram(f.TB, "--default-garage-image="+garageImage, "--operator-image=a")
 	operator.Clusters.Clock = fastclock.Clock{}
-	garageenv.Run(&f.Fixture, operator, f.Namespace)
+	garageenv.Run(&f.Fixture, operator, append(tenants, f.Namespace)...)
 	f.CreateSecret("token", map[string]string{"admin-token": realgarage.Token})
 	return manifest("GarageCluster", "garage", fmt.Sprintf(`replication: {factor: %d}, network: {rpcTimeout: 10s},
 		storage: {replicas: %d, metadata: {size: 1Gi}, data: {size: 2Gi, storageClassName: %s}},
@@ -118,6 +119,43 @@ func TestBucketThatAClientCreatedIsPlannedAndExported(t *testing.T) {
 
 	f.Must(f.apply(f.expect("export garagecluster/garage", 0, "name: uploads", "bucketId").stdout))
 	f.await("status garagebucket/uploads", 0, "Ready")
+}
+
+func TestPlanPredictsTheRefusalOfAFormerTeamsBucket(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	team := f.In(f.Env.Namespace(t))
+	f.Must(f.apply(f.startGarageOperator(1, 1, team.Namespace)))
+	f.awaitIdle("garage")
+	grant := manifest("GarageReferenceGrant", "team",
+		"from: [{kind: GarageBucket, namespace: "+team.Namespace+"}], to: [{kind: GarageCluster}]")
+	f.Must(f.apply(grant))
+	cluster := "clusterRef: {name: garage, namespace: " + f.Namespace + "}"
+	team.Create("GarageBucket", "photos", cluster)
+	team.Await("GarageBucket", "photos", "Ready", garagev1beta1.ReasonSynced)
+	team.Delete("GarageBucket", "photos")
+	team.AwaitGone("GarageBucket", "photos")
+
+	// No controller empties a deleted namespace here.
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: team.Namespace}}
+	team.DeleteNamespace()
+	f.Must(f.Client.Get(t.Context(), client.ObjectKeyFromObject(namespace), namespace))
+	namespace.Spec.Finalizers = nil
+	f.Must(f.Client.SubResource("finalize").Update(t.Context(), namespace))
+	const resolution = 3 * time.Second // of the times in markers and namespaces
+	f.Consistently(func() error { return f.Client.Get(t.Context(), client.ObjectKeyFromObject(namespace), namespace) },
+		resolution).ShouldNot(gomega.Succeed())
+	withBucket := func(spec string) string {
+		bucket := manifest("GarageBucket", "photos, namespace: "+team.Namespace, cluster+spec)
+		return bucket + grant + "---\n{apiVersion: v1, kind: Namespace, metadata: {name: " + team.Namespace + "}}\n"
+	}
+
+	f.plan(withBucket(""), "Adopt")
+
+	f.Delete("GarageReferenceGrant", "team")
+	steps := f.plan(withBucket(""), "Blocked")
+	f.Expect(steps[0].Reason).To(gomega.ContainSubstring("belongs to a former team"))
+	f.plan(withBucket(", globalAlias: fresh"), "Create")
 }
 
 func TestPlanNamesTheSecretsOfANewRegion(t *testing.T) {

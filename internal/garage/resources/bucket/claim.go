@@ -62,11 +62,16 @@ func (s *syncer) ensureBucket(ctx context.Context) error {
 // holdOrCreate reclaims the observed bucket. If a former team has left that under another name, it creates a new one.
 func (s *syncer) holdOrCreate(ctx context.Context) error {
 	err := s.hold(ctx)
-	if resource.ReasonOf(err) != gateFormerTeam.Reason || slices.Contains(s.observed.GlobalAliases, s.alias()) {
+	if !s.leavesFormerBucket(err) {
 		return err
 	}
 	s.observed = adminapi.Bucket{}
 	return s.create(ctx)
+}
+
+// leavesFormerBucket reports whether refusal concerns a former team's bucket whose name the GarageBucket does not want.
+func (s *syncer) leavesFormerBucket(refusal error) bool {
+	return resource.ReasonOf(refusal) == gateFormerTeam.Reason && !slices.Contains(s.observed.GlobalAliases, s.alias())
 }
 
 // checkFormerTeam returns a Problem if the observed bucket is from a former team, and the cluster's owner has not

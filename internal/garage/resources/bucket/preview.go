@@ -86,6 +86,10 @@ func (p *previewer) previewInGarage(ctx context.Context, site owner.Site) (steps
 	}
 	p.ClusterID = marked.Cluster // site has decided, and knows whether the user may read this cluster's ID
 
+	if err := p.previewFormerTeam(ctx); err != nil {
+		return nil, err
+	}
+
 	if p.observed.ID != "" && !hasBucket(p.bucket) {
 		steps, err = p.previewAdoption(ctx)
 		if err != nil {
@@ -145,6 +149,21 @@ func unreadable(err error) error {
 		return nil
 	}
 	return errors.New("the bucket cannot be compared with the spec: " + err.Error()) // never a Problem
+}
+
+// previewFormerTeam returns a Problem if the GarageBucket would not get a former team's bucket. If it would create
+// another bucket instead, previewFormerTeam resets p.observed.
+func (p *previewer) previewFormerTeam(ctx context.Context) error {
+	if hasBucket(p.bucket) || !p.hasIdentity(p.observed) {
+		return nil
+	}
+
+	err := p.checkFormerTeam(ctx)
+	if p.bucket.Spec.BucketID == "" && p.leavesFormerBucket(err) {
+		p.observed = adminapi.Bucket{}
+		return nil
+	}
+	return err
 }
 
 // previewAdoption returns the step for a bucket that exists, and that the GarageBucket does not manage yet.

@@ -53,7 +53,7 @@ func Preview(
 
 	var err error
 	if !hasKeyID(key) {
-		steps, err = p.previewReclaim(site)
+		steps, err = p.previewReclaim(ctx, site)
 	}
 	if err == nil {
 		err = p.check(ctx)
@@ -67,13 +67,17 @@ func Preview(
 }
 
 // previewReclaim returns the steps for a key that an earlier GarageKey has left, and puts that key into the status.
-func (p *previewer) previewReclaim(site owner.Site) (steps preview.Steps, err error) {
+func (p *previewer) previewReclaim(ctx context.Context, site owner.Site) (steps preview.Steps, err error) {
 	all, err := p.garage.Keys()
 	if adminapi.IgnoreTooLarge(err) != nil {
 		return nil, errors.New("the keys in Garage cannot be read: " + err.Error())
 	}
 
-	own := withIdentity(all, p.Identity(), p.key.Spec)
+	own, err := p.withoutFormerTeams(ctx, withIdentity(all, p.Identity(), p.key.Spec))
+	if err != nil {
+		return nil, err
+	}
+
 	id := marker.Current(own, "")
 	left, found := lists.Lookup(own, func(key adminapi.Key) bool { return key.ID == id })
 	if !found {

@@ -68,25 +68,30 @@ func (s *Session) isFromFormerTeam(ctx context.Context, at time.Time) (bool, err
 	if err != nil {
 		return false, err
 	}
-	if entries[namespace.Name].Next(&namespace, true /* isAdmitted */).IsFormer(at) {
+	tenancy := entries[namespace.Name].Next(&namespace, true /* isAdmitted */)
+	if tenancy.IsFormer(at) {
 		return true, nil
 	}
-	return s.isAdmittedAnew(ctx, cluster, &namespace, at)
+
+	// Without a record, only a grant that is as old as the data can have lasted through the deletion of its namespace.
+	since := namespace.CreationTimestamp.Time
+	if !tenancy.Covers(at) {
+		since = at.Truncate(time.Second).Add(time.Second)
+	}
+	return s.isAdmittedAnew(ctx, cluster, &namespace, at, since)
 }
 
 // isAdmittedAnew recognizes a new team even if the operator did not see the former one leave: no grant is older than
-// its namespace. That is also true after a rebuild, but the cluster's namespace is then newer than the data too.
+// since. That is also true after a rebuild, but the cluster's namespace is then newer than the data too.
 func (s *Session) isAdmittedAnew(
-	ctx context.Context, cluster client.ObjectKey, namespace *corev1.Namespace, at time.Time,
+	ctx context.Context, cluster client.ObjectKey, namespace *corev1.Namespace, at, since time.Time,
 ) (bool, error) {
 	var grants v1beta1.GarageReferenceGrantList
 	if err := s.Client.List(ctx, &grants, client.InNamespace(cluster.Namespace)); err != nil {
 		return false, err
 	}
 
-	isNew := func(grant v1beta1.GarageReferenceGrant) bool {
-		return !grant.CreationTimestamp.Before(&namespace.CreationTimestamp)
-	}
+	isNew := func(grant v1beta1.GarageReferenceGrant) bool { return !grant.CreationTimestamp.Time.Before(since) }
 	if !lists.All(policy.AdmittingGrants(grants.Items, cluster.Name, namespace.Name, namespace), isNew) {
 		return false, nil
 	}

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -19,6 +20,9 @@ type Tenancy struct {
 	UID       types.UID `json:"uid,omitempty"`
 	// Since is when the present team began, in Unix seconds. What is older belongs to a former team.
 	Since int64 `json:"since,omitempty"`
+	// First is when the first namespace that the operator saw was created, in Unix seconds. The record says nothing about
+	// what is older.
+	First int64 `json:"first,omitempty"`
 }
 
 // Next returns the tenancy after an observation. namespace is nil if it does not exist.
@@ -28,7 +32,7 @@ func (t Tenancy) Next(namespace *corev1.Namespace, isAdmitted bool) Tenancy {
 		return t
 	}
 
-	next := Tenancy{Since: t.Since}
+	next := Tenancy{Since: t.Since, First: cmp.Or(t.First, namespace.CreationTimestamp.Unix())}
 	if t.Withdrawn && t.UID != namespace.UID {
 		next.Since = namespace.CreationTimestamp.Unix()
 	}
@@ -41,6 +45,9 @@ func (t Tenancy) Next(namespace *corev1.Namespace, isAdmitted bool) Tenancy {
 
 // IsFormer reports whether what was created or last marked at the given time belongs to a former team.
 func (t Tenancy) IsFormer(at time.Time) bool { return at.Unix() < t.Since }
+
+// Covers reports whether the operator saw the namespace to which something from the given time belongs.
+func (t Tenancy) Covers(at time.Time) bool { return at.Unix() >= t.First }
 
 // AdmittingGrants returns the grants that let a namespace's buckets or keys use a GarageCluster in the grants'
 // namespace. If the tenant's namespace is nil, its labels are unknown, and every selector counts as a match.

@@ -177,7 +177,7 @@ func (r reconciler) observe(
 ) (policy.Tenancy, error) {
 	possible := policy.AdmittingGrants(grants, cluster, tenant, nil)
 	isNamed := slices.ContainsFunc(possible, func(grant v1beta1.GarageReferenceGrant) bool { return !hasSelector(grant) })
-	if (entry.Withdrawn && len(possible) == 0) || (!entry.Withdrawn && isNamed) {
+	if (entry.Withdrawn && len(possible) == 0) || (!entry.Withdrawn && isNamed && entry.First != 0) {
 		return entry, nil
 	}
 
