@@ -208,6 +208,30 @@ func TestRouteCertificate(t *testing.T) {
 	}
 }
 
+// Deleting the CA's Secret is how a user replaces a leaked CA. The servers restart to trust the new one, reload its
+// certificate, and restart without the old one.
+func TestDeletedRouteCAIsNoLongerTrusted(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+
+	l := startLinked(t)
+	l.Add(withJetStream("demo", 3))
+	l.untilSteady("demo")
+	from := l.mark()
+
+	l.delete(env.Get(l.lab, "demo-routes-ca", &corev1.Secret{}))
+	l.poke("demo")
+
+	const twoRestartsEach = 6
+	l.Eventually(func() []string { return l.stops(from) }, 2*wait).Should(gomega.HaveLen(twoRestartsEach))
+	l.untilSteady("demo")
+	l.untilMeshed(trio...)
+	l.oneAtATime(from)
+	mounted := env.Get(l.lab, "demo-routes-tls", &corev1.Secret{})
+	successor := env.Get(l.lab, "demo-routes-ca", &corev1.Secret{})
+	l.Expect(mounted.Data["ca.crt"]).To(gomega.Equal(successor.Data[corev1.TLSCertKey]))
+}
+
 // newAuthority returns a CA backdated by a year, since the controller's clock may be in the past.
 func newAuthority(t *testing.T) *testca.Authority {
 	t.Helper()

@@ -48,7 +48,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 		return preview(ctx, copies)
 	}
 
-	in, certs, err := ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now())
+	in, certs, err := ensure(ctx, env.Applier, env.Events, snap, env.Clock.Now())
 	syncErr := copies.sync(ctx, in, &certs)
 	err = errors.Join(err, syncErr)
 	if len(apply.Foreign(err)) > 0 {
@@ -97,7 +97,7 @@ func RenewIfStopped(
 			cluster.Spec.Routes.TLS.Enabled = new(false) // create no Secret for the blocked spec
 		}
 
-		in, renewed, ensureErr := ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now())
+		in, renewed, ensureErr := ensure(ctx, env.Applier, env.Events, observe.Snapshot{Cluster: cluster}, env.Clock.Now())
 		copies := copier{Env: env, snap: snap}
 		syncErr := copies.sync(ctx, in, &renewed)
 		if err := errors.Join(ensureErr, syncErr); err != nil {
@@ -125,13 +125,15 @@ func (r Result) Usable() render.Output {
 // returns an *apply.ForeignError if a Secret it manages exists but is not controlled by the cluster, and a conflict if
 // another client wrote the Secret concurrently.
 func ensure(
-	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, now time.Time,
+	ctx context.Context, applier *apply.Applier, recorder events.Recorder, snap observe.Snapshot, now time.Time,
 ) (Input, Result, error) {
+	cluster := snap.Cluster
 	for range maxSteps {
 		in := readInput(ctx, applier, cluster)
 		if err := in.SelfSigned.reclaim(ctx, applier, cluster); err != nil {
 			return in, Result{}, err
 		}
+		in.SelfSigned.observeReload(snap)
 
 		plan := Decide(in, now)
 		if len(plan.Foreign) > 0 {
@@ -167,6 +169,16 @@ func (s *SelfSigned) reclaim(ctx context.Context, applier *apply.Applier, cluste
 		}
 	}
 	return nil
+}
+
+// observeReload sets Reloaded. s may be nil.
+func (s *SelfSigned) observeReload(snap observe.Snapshot) {
+	if s == nil {
+		return
+	}
+	if secret, _ := s.TLS.Secret.Get(); secret != nil {
+		s.Reloaded = rotation{snap: snap, current: secret}.allPresentRoutes()
+	}
 }
 
 // act writes one Secret. The write fails if the Secret changed after it was read.
@@ -205,6 +217,7 @@ var actionNotes = map[ActionKind]string{
 	CreateCA: "Created the route CA",
 	RenewCA:  "Renewed the route CA",
 	Trust:    "Added the new route CA to ca.crt",
+	Distrust: "Removed the earlier route CAs from ca.crt",
 	Issue:    "Issued the route certificate",
 }
 
@@ -223,7 +236,7 @@ func (in Input) data(random io.Reader, action Action, now time.Time) (name strin
 	case RenewCA:
 		data, err = in.signCA(random, ca.key, in.subjectOf(ca), now)
 		return in.SelfSigned.CA.Name, data, err
-	case Trust:
+	case Trust, Distrust:
 		tlsSecret, _ := in.SelfSigned.TLS.Secret.Get()
 		data = files(tlsSecret, nil)
 	case Issue:

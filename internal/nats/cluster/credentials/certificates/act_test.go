@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
 var discardEvents = events.Recorder{Events: &k8sevents.FakeRecorder{}}
@@ -94,7 +95,7 @@ func (f *fixture) ensure() (Result, error) {
 	f.Helper()
 	f.gets = nil
 	f.writes = 0
-	_, result, err := ensure(f.Context(), f.applier, discardEvents, f.cluster, startTime)
+	_, result, err := ensure(f.Context(), f.applier, discardEvents, observe.Snapshot{Cluster: f.cluster}, startTime)
 	return result, err
 }
 
@@ -282,7 +283,7 @@ func TestEnsureWithTwoLeaders(t *testing.T) {
 				if number > 1 {
 					return nil
 				}
-				_, _, err := ensure(t.Context(), &other, discardEvents, f.cluster, startTime)
+				_, _, err := ensure(t.Context(), &other, discardEvents, observe.Snapshot{Cluster: f.cluster}, startTime)
 				return err
 			}
 

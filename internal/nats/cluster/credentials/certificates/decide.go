@@ -43,6 +43,8 @@ const (
 	RenewCA ActionKind = "RenewCA"
 	// Trust prepends the CA to ca.crt and keeps the leaf certificate.
 	Trust ActionKind = "Trust"
+	// Distrust removes the other CAs from ca.crt and keeps the leaf certificate.
+	Distrust ActionKind = "Distrust"
 	// Issue creates a leaf certificate with a new key, signed by the CA.
 	Issue ActionKind = "Issue"
 )
@@ -185,6 +187,8 @@ func (in Input) next(ca authority, current bundle, now time.Time) *Action {
 		return in.switchToNewCA(ca, current, now)
 	case dueForRenewal(current.pair.leaf, now):
 		return in.renew(ca, current, now)
+	case len(current.otherCAs(ca, now)) > 0 && in.allPresent(current):
+		return &Action{Kind: Distrust}
 	}
 	return nil
 }
@@ -200,7 +204,7 @@ func (in Input) switchToNewCA(ca authority, current bundle, now time.Time) *Acti
 // renew reissues the certificate from the same CA. It drops older CAs from ca.crt once every Pod presents the
 // certificate being replaced.
 func (in Input) renew(ca authority, current bundle, now time.Time) *Action {
-	if in.allStartedWith(current.digest) {
+	if in.allPresent(current) {
 		return ca.issue(nil, now)
 	}
 	return ca.issue(current.otherCAs(ca, now), now)
@@ -264,6 +268,11 @@ func (in Input) allStartedWith(digest string) bool {
 		}
 	}
 	return true
+}
+
+// allPresent reports whether every server started with the bundle or has reloaded it.
+func (in Input) allPresent(current bundle) bool {
+	return in.SelfSigned.Reloaded || in.allStartedWith(current.digest)
 }
 
 // anyServerUses reports whether a server started with the bundle, received it in a reload, or trusts the same CAs. The

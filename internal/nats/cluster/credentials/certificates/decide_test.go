@@ -147,6 +147,23 @@ func TestSelfSignedCertificate(t *testing.T) {
 			},
 			want: kinds(Issue), roots: 2,
 		},
+		"all servers present the new CA's certificate": {
+			given: func(l *lab) {
+				lost(l)
+				l.start(2, 1, 0)
+				l.settle()
+				l.start(2, 1, 0)
+			},
+			want: kinds(Distrust), roots: 1,
+		},
+		"one server still presents the old CA's certificate": {
+			given: func(l *lab) {
+				lost(l)
+				l.start(2, 1, 0)
+				l.settle()
+				l.start(2, 1)
+			}, roots: 2,
+		},
 		"old certificate expires before all servers trust the new CA": {
 			given: func(l *lab) {
 				lost(l)

@@ -47,6 +47,8 @@ type SelfSigned struct {
 	CA, TLS Reference
 	// Edited is true if another field manager wrote the certificate in TLS.
 	Edited bool
+	// Reloaded is true if every running server is known to present the certificate in TLS, even without a restart.
+	Reloaded bool
 	// Servers holds the Kubernetes objects of each server.
 	Servers fact.Fact[observe.Servers]
 }

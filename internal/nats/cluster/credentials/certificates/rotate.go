@@ -68,9 +68,11 @@ func (r rotation) routes() (map[string][]byte, wait.Wait) {
 
 // allPresentRouteSource reports whether the copy has the source's route certificate, and every server presents it.
 func (r rotation) allPresentRouteSource() bool {
-	if !bytes.Equal(r.current.Data[corev1.TLSCertKey], r.source.Data[corev1.TLSCertKey]) {
-		return false
-	}
+	return bytes.Equal(r.current.Data[corev1.TLSCertKey], r.source.Data[corev1.TLSCertKey]) && r.allPresentRoutes()
+}
+
+// allPresentRoutes reports whether every server presents the route certificate in r.current.
+func (r rotation) allPresentRoutes() bool {
 	reported := func(process settled.ServerFacts) time.Time { return process.RouteCertNotAfter }
 	return r.allPresent(v1beta1.AnnotationRouteCertificate, routesCertificate(r.current), reported)
 }
