@@ -10,7 +10,8 @@
 //   - The leaf certificate is valid for one year and the CA for ten. Each is renewed when a third of its lifetime
 //     remains. The CA keeps its key, so servers with old and new certificates trust each other.
 //   - A lost CA is replaced in three phases. First every server trusts both CAs and presents its old certificate. Once
-//     every Pod has started that way, the new CA issues a certificate. Once every server presents that, the old CA goes.
+//     every Pod has started that way, the new CA issues a certificate. Once every server presents that, the old
+//     CA is removed.
 //   - If both Secrets are lost while servers run, the controller waits for the user, because a new CA would isolate
 //     each restarted server.
 //   - Route and gateway certificates from the user or cert-manager are mounted as copies, so that a new CA reaches the
