@@ -77,8 +77,10 @@ func (c Canceller) IsRequested(object client.Object) bool {
 // does. A patch or an edit does not count.
 func appliesManifest(entry metav1.ManagedFieldsEntry) bool {
 	set := fieldsOf(entry)
-	isApply := entry.Operation == metav1.ManagedFieldsOperationApply || set.Has(lastAppliedPath)
-	return isApply && countSpecFields(set) > 0
+	if entry.Operation == metav1.ManagedFieldsOperationApply {
+		return countSpecFields(set) > 0
+	}
+	return entry.Manager != fieldManager && set.Has(lastAppliedPath)
 }
 
 // TrimManagedFields is a cache transform that drops the managed fields unless IsRequested needs them.
