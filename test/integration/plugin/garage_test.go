@@ -133,6 +133,7 @@ func TestPlanPredictsTheRefusalOfAFormerTeamsBucket(t *testing.T) {
 	cluster := "clusterRef: {name: garage, namespace: " + f.Namespace + "}"
 	team.Create("GarageBucket", "photos", cluster)
 	team.Await("GarageBucket", "photos", "Ready", garagev1beta1.ReasonSynced)
+	f.Eventually(f.Exists).WithArguments("ConfigMap", "garage-tenant-history").Should(gomega.BeTrue())
 	team.Delete("GarageBucket", "photos")
 	team.AwaitGone("GarageBucket", "photos")
 
@@ -153,6 +154,8 @@ func TestPlanPredictsTheRefusalOfAFormerTeamsBucket(t *testing.T) {
 	f.plan(withBucket(""), "Adopt")
 
 	f.Delete("GarageReferenceGrant", "team")
+	f.Eventually(func() map[string]string { return env.Get(f, "garage-tenant-history", &corev1.ConfigMap{}).Data }).
+		Should(gomega.HaveKeyWithValue(team.Namespace, gomega.ContainSubstring("withdrawn")))
 	steps := f.plan(withBucket(""), "Blocked")
 	f.Expect(steps[0].Reason).To(gomega.ContainSubstring("belongs to a former team"))
 	f.plan(withBucket(", globalAlias: fresh"), "Create")
