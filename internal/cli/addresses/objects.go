@@ -108,8 +108,9 @@ func external(base address, service *corev1.Service, existing corev1.Service, po
 		return slices.Concat(node.at(published...), node.at("NODE"))
 	}
 
-	base.ranges = service.Spec.LoadBalancerSourceRanges
+	base.ranges = reach.SourceRanges(service.Spec.LoadBalancerSourceRanges, service.Annotations)
 	settings := maps.Clone(service.Annotations)
+	delete(settings, corev1.AnnotationLoadBalancerSourceRangesKey)
 	delete(settings, annotationHostname)
 	assigned := base
 	assigned.balancer = fmt.Sprint(service.Spec.LoadBalancerIP, settings)

@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -23,8 +22,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
-// A Narrower applies to the objects of one cluster what both the running and the new spec admit. It changes nothing
-// in an object that already follows the new spec, and continues after an error.
+// A Narrower applies the half of an edit that removes access, so that the objects of one cluster admit what both the
+// running and the new spec admit. It runs before the edit is checked, changes nothing in an object that admits no more
+// than the new spec, and continues after an error.
 //
 // A narrowed object records its running form in podspec.AnnotationRunning. Each later edit is compared with that
 // record, so a revert restores the access even if the cluster stays blocked or suspended. Applying the spec removes
@@ -41,21 +41,22 @@ type Narrower struct {
 }
 
 // Service narrows a Service, which may come from the cache.
-func (n *Narrower) Service(ctx context.Context, cached *corev1.Service, wanted Exposure) {
-	narrow(ctx, n, "Service", cached, func(live *corev1.Service) (*corev1.Service, Loss) {
-		present := live.Spec
-		present.Ports = lists.Filter(present.Ports, func(port corev1.ServicePort) bool { return n.hasSet(live, port) })
-		running := recorded(live, present)
-		running, _ = Service(running, Exposure{Type: running.Type})
-		both, loss := Service(running, wanted)
-		if len(loss.Removed) == 0 && live.Annotations[podspec.AnnotationRunning] == "" {
-			return nil, loss
-		}
-		if n.hasTypeSetByHand(live) {
-			both.Type = live.Spec.Type
-		}
-		return &corev1.Service{ObjectMeta: n.metadata(live, running, loss), Spec: both}, loss
-	})
+func (n *Narrower) Service(ctx context.Context, live *corev1.Service, wanted Exposure) {
+	present := live.Spec
+	present.Ports = lists.Filter(present.Ports, func(port corev1.ServicePort) bool { return n.hasSet(live, port) })
+	present.LoadBalancerSourceRanges = SourceRanges(present.LoadBalancerSourceRanges, live.Annotations)
+	running := recorded(live, present)
+	running, _ = Service(running, Exposure{Type: running.Type})
+
+	both, loss := Service(running, wanted)
+	next := &corev1.Service{ObjectMeta: n.metadata(live, running, loss), Spec: both}
+	if n.hasTypeSetByHand(live) {
+		next.Spec.Type = live.Spec.Type
+	}
+	if next.Spec.Type != corev1.ServiceTypeLoadBalancer { // the API server would refuse the annotation
+		delete(next.Annotations, corev1.AnnotationLoadBalancerSourceRangesKey)
+	}
+	n.write(ctx, "Service", live, next, loss)
 }
 
 // hasTypeSetByHand reports whether the user has changed the type of a narrowed Service, as in a suspension.
@@ -79,57 +80,33 @@ func (n *Narrower) hasSet(live *corev1.Service, port corev1.ServicePort) bool {
 // the rules that are in effect without it. adapt returns the running rules with the changes that no edit causes, and
 // own is the argument of Rules.
 func (n *Narrower) Policy(
-	ctx context.Context, cached *networkingv1.NetworkPolicy, adapt func([]Rule) []Rule, wanted []Rule, own []Peer,
+	ctx context.Context, live *networkingv1.NetworkPolicy, adapt func([]Rule) []Rule, wanted []Rule, own []Peer,
 ) {
-	narrow(ctx, n, "NetworkPolicy", cached, func(live *networkingv1.NetworkPolicy) (*networkingv1.NetworkPolicy, Loss) {
-		running := adapt(recorded(live, live.Spec.Ingress))
-		both, loss := Rules(running, wanted, own, live.Namespace)
-		if live.Annotations[podspec.AnnotationRunning] == "" && len(loss.Removed) == 0 &&
-			equality.Semantic.DeepEqual(running, live.Spec.Ingress) {
-			return nil, loss
-		}
+	running := adapt(recorded(live, live.Spec.Ingress))
+	both, loss := Rules(running, wanted, own, live.Namespace)
+	loss.isAdapted = !equality.Semantic.DeepEqual(running, live.Spec.Ingress)
 
-		next := &networkingv1.NetworkPolicy{ObjectMeta: n.metadata(live, running, loss), Spec: live.Spec}
-		next.Spec.Ingress = both
-		return next, loss
-	})
+	next := &networkingv1.NetworkPolicy{ObjectMeta: n.metadata(live, running, loss), Spec: live.Spec}
+	next.Spec.Ingress = both
+	n.write(ctx, "NetworkPolicy", live, next, loss)
 }
 
-// narrow applies the result of decide unless that is nil. It first confirms the result with the API server, because
-// the cache may lack the write of this reconcile that has applied the spec.
-func narrow[T any, P interface {
-	*T
-	client.Object
-}](ctx context.Context, n *Narrower, kind string, cached P, decide func(live P) (P, Loss)) {
-	live := cached
-	next, loss := decide(live)
-	if next != nil && !n.DryRun {
-		fresh := P(new(T))
-		err := n.Applier.Reader.Get(ctx, client.ObjectKeyFromObject(cached), fresh)
-		if err == nil {
-			live = fresh
-			next, loss = decide(live)
-		} else if !apierrors.IsNotFound(err) || cached.GetUID() != "" {
-			n.fail(kind, cached, client.IgnoreNotFound(err))
-			return
-		}
-	}
+// write replaces live with next if that ends or restores any access, and adds the loss to the results.
+func (n *Narrower) write(ctx context.Context, kind string, live, next client.Object, loss Loss) {
 	isOwn := live.GetUID() == "" || metav1.IsControlledBy(live, n.Owner)
 	if !isOwn || live.GetDeletionTimestamp() != nil {
 		return
 	}
 
 	name := kind + " " + live.GetName()
-	if next != nil && !n.DryRun {
-		changed, err := n.Applier.Apply(ctx, n.Owner, next)
-		if err != nil {
-			n.fail(kind, live, err)
+	isDue := len(loss.Removed) > 0 || loss.isAdapted || live.GetAnnotations()[podspec.AnnotationRunning] != ""
+	if isDue && !n.DryRun && !n.isWritten(live, next) {
+		if err := n.Applier.ApplyAt(ctx, n.Owner, next, apply.At(live)); err != nil {
+			n.Err = errors.Join(n.Err, fmt.Errorf("ending the access that the spec removes from %s: %w", name, err))
 			return
 		}
-		if changed {
-			n.Events.Action(n.Owner, next, kind+"Narrowed", "Apply",
-				name+" now admits the clients that both the running and the new spec admit")
-		}
+		n.Events.Action(n.Owner, next, kind+"Narrowed", "Apply",
+			name+" now admits the clients that both the running and the new spec admit")
 	}
 
 	if len(loss.Removed) > 0 {
@@ -141,11 +118,9 @@ func narrow[T any, P interface {
 	}
 }
 
-func (n *Narrower) fail(kind string, object client.Object, err error) {
-	if err != nil {
-		n.Err = errors.Join(n.Err, fmt.Errorf("ending the access that the spec removes from %s %s: %w",
-			kind, object.GetName(), err))
-	}
+func (n *Narrower) isWritten(live, next client.Object) bool {
+	matches, err := n.Applier.Matches(n.Owner, next, live)
+	return matches && err == nil
 }
 
 // recorded returns the record of a narrowed object, or else its present form.

@@ -42,6 +42,9 @@ type Loss struct {
 	// ShutOut has a predicate for the object, such as "admits no client", for each part that is left without clients
 	// although the spec has some.
 	ShutOut []string
+
+	// isAdapted is true if the object must change although it loses nothing to the edit.
+	isAdapted bool
 }
 
 // Service returns the running Service with only the reach, ports and source ranges that are also wanted. It has only

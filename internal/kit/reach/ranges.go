@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	netutils "k8s.io/utils/net"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -46,6 +47,14 @@ func Ranges(running, wanted []string) (both, lost []string) {
 		return []string{Nobody}, lost
 	}
 	return withoutRepeats(both), lost
+}
+
+// SourceRanges returns the source ranges of a Service. Its annotation counts only while its field is empty.
+func SourceRanges(field []string, annotations map[string]string) []string {
+	if len(field) > 0 {
+		return field
+	}
+	return strings.Fields(strings.ReplaceAll(annotations[corev1.AnnotationLoadBalancerSourceRangesKey], ",", " "))
 }
 
 // IsRange reports whether the API server accepts the text as a CIDR range.

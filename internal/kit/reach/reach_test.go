@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
@@ -193,7 +194,7 @@ func TestServiceThatIsClosedAlreadyIsReported(t *testing.T) {
 		Type: corev1.ServiceTypeLoadBalancer, LoadBalancerSourceRanges: []string{Nobody},
 	}}
 	for wanted, want := range map[string]int{"203.0.113.5": 1, "": 1, Nobody: 0} {
-		narrower := &Narrower{}
+		narrower := &Narrower{Applier: &apply.Applier{}}
 
 		narrower.Service(t.Context(), closed, Exposure{Type: closed.Spec.Type, Ranges: strings.Fields(wanted)})
 

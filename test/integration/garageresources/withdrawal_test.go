@@ -257,6 +257,37 @@ func TestSuspendedEditWidensNoService(t *testing.T) {
 	f.Eventually(waits).ShouldNot(gomega.ContainElement(gomega.HaveField("Operation", "Access")))
 }
 
+func TestBlockedEditCreatesNoPublicEndpointAndMovesNoWebsite(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	const (
+		edit = ", publicEndpoint: {type: LoadBalancer}, network: {service: {ports: [{listener: web, port: 80}]%s}}"
+		// The API server refuses this Service, because it has IPv4 addresses only.
+		refused = ", ipFamilies: [IPv6]"
+		site    = publicSite + "globalAlias: www.example, websiteExposure: {ingress: {}, hostnames: [www.example]}"
+	)
+	f := newFixture(t, 0)
+	f.startOperator(nil, nil)
+	f.startCluster(1)
+	f.ready(bucketKind, "site", site)
+	routedPort := func() int32 {
+		return env.Get(f, "site-website", &networkingv1.Ingress{}).Spec.Rules[0].HTTP.Paths[0].Backend.Service.Port.Number
+	}
+	waits := func() common.Waits { return env.Get(f, "garage", &v1beta2.GarageCluster{}).Status.Waits }
+
+	f.apply(clusterKind, "garage", clusterSpec+edit, 1, 1, refused)
+	f.Eventually(waits).Should(gomega.ContainElement(gomega.HaveField("Cause", gomega.ContainSubstring("ipFamilies"))))
+	f.ready(bucketKind, "site", "quotas: {maxObjects: 5}, "+site)
+
+	f.Expect(routedPort()).To(gomega.BeEquivalentTo(3902))
+	f.Expect(f.Exists("Service", "garage-rpc")).To(gomega.BeFalse())
+
+	f.apply(clusterKind, "garage", clusterSpec+edit, 1, 1, "")
+
+	f.Eventually(routedPort).Should(gomega.BeEquivalentTo(80))
+	f.Eventually(f.Exists).WithArguments("Service", "garage-rpc").Should(gomega.BeTrue())
+}
+
 func TestBlockedEditOfAKeyEndsItsValidity(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()

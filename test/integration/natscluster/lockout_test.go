@@ -130,6 +130,67 @@ func TestSuspendedEditAddsNoAccessAndItsRevertRestoresAll(t *testing.T) {
 	l.Expect(service().Spec).To(gomega.Equal(serviceBefore))
 }
 
+func TestNarrowedServiceKeepsItsAnnotations(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	const rangesKey = corev1.AnnotationLoadBalancerSourceRangesKey
+	l := start(t)
+	cluster := plain("demo", 1)
+	cluster.Spec.StaticAuth = l.staticAuth(`users: [` + appUser + `]`)
+	cluster.Spec.Service = &v1beta1.ServiceTemplate{
+		Type:        corev1.ServiceTypeLoadBalancer,
+		Annotations: map[string]string{"scheme": "internal", rangesKey: "10.1.0.0/16, 192.0.2.0/24"},
+	}
+	l.Add(loginSecret(), cluster)
+	l.untilSteady("demo")
+	service := func() *corev1.Service { return env.Get(l, "demo", &corev1.Service{}) }
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
+		blockSpec(s)
+		s.Service.Annotations = map[string]string{"scheme": "public"}
+		s.Service.LoadBalancerSourceRanges = []string{"10.0.0.0/8"}
+	})
+
+	l.untilWait(reach.GateApplied.Name, "192.0.2.0/24 from Service demo")
+	l.Expect(service().Annotations).To(gomega.HaveKeyWithValue("scheme", "internal"))
+	l.Expect(service().Annotations).To(gomega.HaveKey(v1beta1.AnnotationLoginsChecked))
+	l.Expect(service().Spec.LoadBalancerSourceRanges).To(gomega.ConsistOf("10.1.0.0/16"))
+
+	t.Log("The annotation of the ranges does not keep the load balancer from being removed.")
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Service = nil })
+
+	l.untilWait(reach.GateApplied.Name, "the type LoadBalancer")
+	l.Expect(service().Spec.Type).To(gomega.Equal(corev1.ServiceTypeClusterIP))
+}
+
+func TestEditThatWaitsForACertificateAddsNoAccess(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	l := start(t)
+	l.startWithAuth(`users: [` + appUser + `, ` + userNamed("kept", "") + `]`)
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
+		s.StaticAuth = l.staticAuth(`users: [` + userNamed("kept", "") + `, ` + userNamed("new", "") + `]`)
+		s.Service = &v1beta1.ServiceTemplate{Type: corev1.ServiceTypeLoadBalancer}
+		s.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "missing"}}
+	})
+
+	l.untilWait("ClientCertificate", "missing")
+	l.untilWait(reach.GateAdmitted.Name, "refuse user new")
+	l.untilRefused("demo-0", nats.UserInfo("app", oldPassword))
+	l.untilRefused("demo-0", asUser("new"))
+	l.mustLogin(asUser("kept")).Close()
+	l.Expect(env.Get(l, "demo", &corev1.Service{}).Spec.Type).To(gomega.Equal(corev1.ServiceTypeClusterIP))
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.TLS = nil })
+
+	l.untilSteady("demo")
+	l.mustLogin(asUser("new")).Close()
+	l.Expect(env.Get(l, "demo", &corev1.Service{}).Spec.Type).To(gomega.Equal(corev1.ServiceTypeLoadBalancer))
+}
+
 func TestFailedRevocationIsReportedAndRetried(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()

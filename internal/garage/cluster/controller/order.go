@@ -28,7 +28,7 @@ func (r *reconciliation) runCluster(ctx context.Context) {
 	if r.out.failed() && !r.snap.Cluster.Status.HasLayout() {
 		return // the Pods and Services may belong to another installation
 	}
-	r.runAll(ctx, r.syncServiceMonitor, r.holdS3Exposure)
+	r.runAll(ctx, r.narrowAccess, r.syncServiceMonitor) // before any check, so that none can delay a revocation
 
 	// The objects are read even after a stop, because the last two parts of this function need them.
 	read := r.runUntilStop(ctx,
@@ -46,8 +46,6 @@ func (r *reconciliation) runCluster(ctx context.Context) {
 	if r.out.failed() && !r.serviceSynced {
 		r.runUntilStop(ctx, r.servingSteps()...)
 	}
-
-	r.runAll(ctx, r.narrowServices) // an edit that is blocked or suspended still ends the access that it removes
 
 	// These run however the other steps ended, because a stale budget risks quorum or blocks kubectl drain.
 	if r.hasQueriedMembers() && len(r.snap.Nodes) > 0 && ctx.Err() == nil {
@@ -69,7 +67,7 @@ func (r *reconciliation) converge(ctx context.Context) {
 		r.ensureCredentials,
 		r.checkPodExtras,
 		r.renderSpec,
-		r.syncPublicEndpoints,
+		r.readPublicEndpoints,
 	)
 	if rendered.Stops() {
 		return
@@ -130,7 +128,7 @@ func (r *reconciliation) operationSteps() []stepFunc {
 		r.drainNode,
 		r.finalizeNodes,
 		r.syncWorkloads,
-		r.completeS3Exposure, // once the Services follow the spec
+		r.completeAccess,
 		r.syncPools,
 		r.stopPoolMember,
 		r.connectPeersInSpareTime,
@@ -153,6 +151,7 @@ func (r *reconciliation) migrationSteps() []stepFunc {
 		r.repairMetadata,
 		r.migrateFactor,
 		r.startStoppedNodes,
+		r.completeAccess,
 		r.connectPeers,
 		r.changeLayout,
 		r.syncServiceMembership,

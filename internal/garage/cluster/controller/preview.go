@@ -240,7 +240,7 @@ func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.Ga
 	if len(steps) > 0 {
 		return steps, false
 	}
-	if out := r.runUntilStop(ctx, r.readPools, r.checkPodExtras, r.renderSpec, r.syncPublicEndpoints); out.Stops() {
+	if out := r.runUntilStop(ctx, r.readPools, r.checkPodExtras, r.renderSpec, r.readPublicEndpoints); out.Stops() {
 		return nil, false
 	}
 
@@ -252,7 +252,7 @@ func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.Ga
 	r.snap.Cluster.Status.PodDefaults = inherited.PodDefaults
 	updateNodes(r.snap, slices.Concat(r.desired.Nodes, r.snap.Plan.Gateways(), r.pools.DesiredMembers(r.snap.Plan)))
 	r.snap.Zones = observe.ResolveZones(ctx, r.env.Client, r.snap.Nodes)
-	if out := r.runUntilStop(ctx, r.renderSpec, r.syncPublicEndpoints, r.readDiskRecords); out.Stops() {
+	if out := r.runUntilStop(ctx, r.renderSpec, r.readPublicEndpoints, r.readDiskRecords); out.Stops() {
 		return nil, false
 	}
 

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
@@ -32,6 +33,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -44,15 +46,16 @@ type reconciliation struct {
 	defaultImage string
 	podDefaults  podspec.Defaults
 
-	// snap is completed by readObjects, readPools, renderSpec, syncPublicEndpoints, observeMembers and expandPVCs.
+	// snap is completed by readObjects, readPools, renderSpec, readPublicEndpoints, observeMembers and expandPVCs.
 	snap observe.Snapshot
 
 	// The results of the steps, each with the step that sets it.
-	isRouteHeld   bool                  // holdS3Exposure
+	isRouteHeld   bool                  // narrowAccess
 	retained      workload.Retained     // readObjects
 	pools         *nodepool.State       // readPools
 	secrets       credentials.Plan      // ensureCredentials
 	desired       workload.Objects      // renderSpec
+	endpoints     sites.Endpoints       // readPublicEndpoints
 	holders       []disksettings.Holder // readDiskRecords: the objects that carry a record
 	queryTime     time.Duration         // observeMembers
 	identities    identity.Plan         // observeMembers
@@ -81,23 +84,29 @@ func (r *reconciliation) syncServiceMonitor(ctx context.Context) outcome.Outcome
 	return outcome.Continue()
 }
 
-// holdS3Exposure keeps the route up to date, except that what an edit adds waits for completeS3Exposure.
-func (r *reconciliation) holdS3Exposure(ctx context.Context) outcome.Outcome {
+// narrowAccess ends the access that the spec removes from the Services and the route. The access that it gives waits
+// for syncWorkloads and completeAccess.
+func (r *reconciliation) narrowAccess(ctx context.Context) outcome.Outcome {
+	changes, err := workload.NarrowServices(ctx, r.env, r.snap.Cluster)
+	r.out.report.Access = &changes
 	r.out.report.S3Exposure, r.isRouteHeld = exposure.HoldS3(ctx, r.env, r.snap.Cluster)
-	return outcome.Continue()
+	return step.Fail(r.snap.Cluster, err)
 }
 
-func (r *reconciliation) completeS3Exposure(ctx context.Context) outcome.Outcome {
+// completeAccess applies the public endpoints and the route, once the other Services follow the spec.
+func (r *reconciliation) completeAccess(ctx context.Context) outcome.Outcome {
 	if r.isRouteHeld {
 		r.out.report.S3Exposure = exposure.SyncS3(ctx, r.env, r.snap.Cluster)
 	}
-	return outcome.Continue()
-}
 
-func (r *reconciliation) narrowServices(ctx context.Context) outcome.Outcome {
-	changes, err := workload.NarrowServices(ctx, r.env, r.snap.Cluster)
-	r.out.report.Access = &changes
-	return step.Fail(r.snap.Cluster, err)
+	endpoints := r.endpoints
+	if err := sites.ApplyEndpoints(ctx, r.env, r.snap); err != nil {
+		endpoints.Problems = slices.Insert(endpoints.Problems, 0, err.Error())
+	} else {
+		r.out.report.Access = &reach.Changes{}
+	}
+	r.out.report.Public = &endpoints
+	return outcome.Continue()
 }
 
 func (r *reconciliation) reclaimObjects(ctx context.Context) outcome.Outcome {
@@ -193,11 +202,11 @@ func (r *reconciliation) warnAboutTags() {
 	}
 }
 
-// syncPublicEndpoints completes the desired roles, whose tags contain the addresses of these Services.
-func (r *reconciliation) syncPublicEndpoints(ctx context.Context) outcome.Outcome {
-	endpoints, out := sites.SyncEndpoints(ctx, r.env, r.snap)
+// readPublicEndpoints completes the desired roles, whose tags contain the addresses of these Services.
+func (r *reconciliation) readPublicEndpoints(ctx context.Context) outcome.Outcome {
+	endpoints, out := sites.ReadEndpoints(ctx, r.env, r.snap)
+	r.endpoints = endpoints
 	r.snap.Addresses = endpoints.Addresses
-	r.out.report.Public = &endpoints
 	return out
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 )
 
@@ -39,7 +38,7 @@ func NarrowServices(ctx context.Context, env step.Env, cluster *v1beta2.GarageCl
 		case live.Name == render.ServiceName(cluster.Name), live.Name == render.GatewayName(cluster.Name):
 			narrower.Service(ctx, live, exposureOf(cluster.Spec))
 		case live.Labels[v1beta2.LabelPublicEndpoint] == "true":
-			errs = append(errs, narrowPublicEndpoint(ctx, env, cluster, narrower, live))
+			errs = append(errs, narrowPublicEndpoint(ctx, env.Client, cluster, narrower, live))
 		}
 	}
 	return narrower.Changes, errors.Join(append(errs, narrower.Err)...)
@@ -48,7 +47,8 @@ func NarrowServices(ctx context.Context, env step.Env, cluster *v1beta2.GarageCl
 // exposureOf returns what the spec wants of the Services for clients.
 func exposureOf(spec v1beta2.GarageClusterSpec) reach.Exposure {
 	service := ptr.Deref(ptr.Deref(spec.Network, v1beta2.NetworkSpec{}).Service, v1beta2.ServiceSpec{})
-	wanted := reach.Exposure{Type: corev1.ServiceType(service.Type), Ranges: service.LoadBalancerSourceRanges}
+	ranges := reach.SourceRanges(service.LoadBalancerSourceRanges, service.Annotations)
+	wanted := reach.Exposure{Type: corev1.ServiceType(service.Type), Ranges: ranges}
 	if !ptr.Deref(ptr.Deref(spec.WebAPI, v1beta2.WebAPISpec{}).Enabled, true) {
 		wanted.Disabled = append(wanted.Disabled, render.PortWeb)
 	}
@@ -58,35 +58,28 @@ func exposureOf(spec v1beta2.GarageClusterSpec) reach.Exposure {
 	return wanted
 }
 
-// narrowPublicEndpoint deletes the Service of a removed publicEndpoint. A suspended cluster could not create it again
-// after a revert, and only closes it. One that changes its type stays, because other sites need it until its successor
-// exists.
+// narrowPublicEndpoint closes the Service of a removed publicEndpoint. One that changes its type stays, because other
+// sites need it until its successor exists.
 func narrowPublicEndpoint(
-	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, narrower *reach.Narrower, live *corev1.Service,
+	ctx context.Context, cache client.Reader, cluster *v1beta2.GarageCluster, to *reach.Narrower, live *corev1.Service,
 ) error {
 	node := &v1beta1.GarageNode{}
 	if name := live.Spec.Selector[v1beta2.LabelNode]; name != "" {
-		err := env.Client.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: name}, node)
+		err := cache.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: name}, node)
 		if client.IgnoreNotFound(err) != nil {
 			return fmt.Errorf("reading GarageNode %s: %w", name, err)
 		}
 	}
 
-	inherits := cluster.Spec.PublicEndpoint.Type != "" && !node.IsGateway()
-	isRemoved := !inherits && node.Spec.PublicEndpoint.Type == ""
-	if !isRemoved || cluster.Spec.Maintenance.IsSuspended() {
-		narrower.Service(ctx, live, reach.Exposure{Type: corev1.ServiceTypeLoadBalancer, IsRemoved: isRemoved})
-		return nil
+	spec := node.Spec.PublicEndpoint
+	if spec.Type == "" && !node.IsGateway() {
+		spec = cluster.Spec.PublicEndpoint
 	}
-	if !metav1.IsControlledBy(live, cluster) || live.DeletionTimestamp != nil {
-		return nil
+	wanted := reach.Exposure{Type: corev1.ServiceTypeLoadBalancer, IsRemoved: spec.Type == ""}
+	if spec.LoadBalancer != nil {
+		wanted.Ranges = reach.SourceRanges(nil, spec.LoadBalancer.Annotations)
 	}
-
-	if err := env.Applier.Delete(ctx, live, apply.At(live)); err != nil {
-		return err
-	}
-	env.Events.Action(cluster, live, "ServiceNarrowed", "Delete",
-		"Deleted Service "+live.Name+", because the spec no longer has its publicEndpoint")
+	to.Service(ctx, live, wanted)
 	return nil
 }
 

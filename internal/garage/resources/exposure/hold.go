@@ -3,13 +3,8 @@ package exposure
 import (
 	"context"
 	"encoding/json"
-	"slices"
-
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
@@ -47,8 +42,10 @@ func (w Writer) hold(ctx context.Context, wanted Route) (message string) {
 		return ""
 	}
 
-	class, _, _ := unstructured.NestedString(live.Object, "spec", "ingressClassName") // it may be a default
-	both := w.intersect(running, wanted, class)
+	both, servesAny := intersect(running, wanted, live)
+	if !servesAny {
+		both = w.closed(running)
+	}
 	both.Backend = wanted.Backend
 	both.record = record
 	if _, err := w.apply(ctx, both); err != nil && w.Narrow(ctx, both) != nil {
@@ -57,43 +54,12 @@ func (w Writer) hold(ctx context.Context, wanted Route) (message string) {
 	return editWaits + " Until then, it serves only what both the running and the new spec have."
 }
 
-// intersect returns the running route with only the hostnames and Gateways that are also wanted. class is its
-// IngressClass. If nothing is left, the result has a hostname that no client uses.
-func (w Writer) intersect(running, wanted Route, class string) Route {
-	both := running
-	both.Hostnames = lists.Filter(running.Hostnames, wanted.serves)
-	for _, host := range wanted.Hostnames {
-		if running.serves(host) && !slices.Contains(both.Hostnames, host) {
-			both.Hostnames = append(both.Hostnames, host)
-		}
+// closed returns the route with a hostname that no client uses.
+func (w Writer) closed(route Route) Route {
+	route.Hostnames = []string{w.Name + "." + w.Owner.GetNamespace() + ".invalid"}
+	if route.Ingress != nil {
+		route.Ingress = route.Ingress.DeepCopy()
+		route.Ingress.TLSSecretName = "" // cert-manager would order a certificate for that hostname
 	}
-
-	namespace := w.Owner.GetNamespace()
-	both.Gateway.ParentRefs = shareParents(running.Gateway.ParentRefs, wanted.Gateway.ParentRefs, namespace)
-	keepsClass := running.Ingress != nil && wanted.Ingress != nil &&
-		slices.Contains([]string{"", class}, wanted.Ingress.IngressClassName)
-	if len(both.Hostnames) > 0 && (keepsClass || len(both.Gateway.ParentRefs) > 0) {
-		return both
-	}
-
-	closed := running
-	closed.Hostnames = []string{w.Name + "." + namespace + ".invalid"}
-	if running.Ingress != nil {
-		closed.Ingress = running.Ingress.DeepCopy()
-		closed.Ingress.TLSSecretName = "" // cert-manager would order a certificate for that hostname
-	}
-	return closed
-}
-
-// shareParents returns the references to the listeners that both lists select.
-func shareParents(running, wanted []v1beta2.ParentReference, namespace string) (both []v1beta2.ParentReference) {
-	for _, old := range running {
-		if slices.ContainsFunc(wanted, func(ref v1beta2.ParentReference) bool { return includes(ref, old, namespace) }) {
-			both = append(both, old)
-			continue
-		}
-		isPart := func(ref v1beta2.ParentReference) bool { return includes(old, ref, namespace) }
-		both = append(both, lists.Filter(wanted, isPart)...)
-	}
-	return both
+	return route
 }

@@ -26,6 +26,7 @@ func TestHeldRouteServesWhatBothSpecsHave(t *testing.T) {
 	public := v1beta2.ParentReference{Name: "public"}
 	owner := &v1beta2.GarageCluster{}
 	owner.Namespace = "x"
+	live := Writer{Owner: owner}.Render(ingress("edge", "a"))
 	const closed = "g.x.invalid"
 
 	for name, c := range map[string]struct{ running, wanted, want Route }{
@@ -45,9 +46,37 @@ func TestHeldRouteServesWhatBothSpecsHave(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		got := Writer{Owner: owner, Name: "g"}.intersect(recorded, c.wanted, "edge")
+		got, servesAny := intersect(recorded, c.wanted, live)
+		if !servesAny {
+			got = Writer{Owner: owner, Name: "g"}.closed(recorded)
+		}
 
 		if diff := cmp.Diff(c.want, got, cmp.AllowUnexported(Route{})); diff != "" {
+			t.Errorf("%s: (-want +got)\n%s", name, diff)
+		}
+	}
+}
+
+func TestServedHostnamesAndGatewaysAreReplacedInPlace(t *testing.T) {
+	writer := Writer{Owner: &v1beta2.GarageCluster{}}
+	inner := v1beta2.ParentReference{Name: "inner"}
+	ingress := v1beta2.Route{Ingress: &v1beta2.IngressRoute{}}
+	var oneGateway, twoGateways v1beta2.Route
+	oneGateway.Gateway.ParentRefs = []v1beta2.ParentReference{inner}
+	twoGateways.Gateway.ParentRefs = []v1beta2.ParentReference{inner, {Name: "public"}}
+
+	for name, c := range map[string]struct{ running, wanted v1beta2.Route }{
+		"Ingress":   {running: ingress, wanted: ingress},
+		"HTTPRoute": {running: twoGateways, wanted: oneGateway},
+	} {
+		live := writer.Render(Route{Route: c.running, Hostnames: []string{"*.s3", "old"}, Port: 3900})
+		both, _ := intersect(servedBy(live), Route{Route: c.wanted, Hostnames: []string{"a.s3", "new"}, Port: 80}, live)
+
+		setServed(live, both)
+
+		got, _ := json.Marshal(live)
+		want, _ := json.Marshal(writer.Render(Route{Route: c.wanted, Hostnames: []string{"a.s3"}, Port: 3900}))
+		if diff := cmp.Diff(string(want), string(got)); diff != "" {
 			t.Errorf("%s: (-want +got)\n%s", name, diff)
 		}
 	}

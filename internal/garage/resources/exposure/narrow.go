@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -32,22 +33,17 @@ func (w Writer) Narrow(ctx context.Context, wanted Route) error {
 		return err
 	}
 
-	spec, _, _ := unstructured.NestedMap(live.Object, "spec") // a copy
-	var servesAny bool
-	if kind == KindIngress {
-		servesAny = narrowIngress(spec, wanted)
-	} else {
-		servesAny = narrowHTTPRoute(spec, wanted, live.GetNamespace())
-	}
+	running := servedBy(live)
+	both, servesAny := intersect(running, wanted, live)
 	if !servesAny {
 		return w.Remove(ctx, kind)
 	}
-	if reflect.DeepEqual(spec, live.Object["spec"]) {
+	if reflect.DeepEqual(both, running) {
 		return nil
 	}
 
 	setSpec := func(next *unstructured.Unstructured) {
-		next.Object["spec"] = spec
+		setServed(next, both)
 		// Without its digest, the route is applied again even if the user reverts the edit.
 		unstructured.RemoveNestedField(next.Object, "metadata", "annotations", w.Applier.DigestAnnotation)
 	}
@@ -63,19 +59,54 @@ func (w Writer) Narrow(ctx context.Context, wanted Route) error {
 	return nil
 }
 
-// keepItems filters a list in an object, and reports whether any item is left.
-func keepItems(object fields, list string, keep func(item any) bool) bool {
-	items, _ := object[list].([]any)
-	kept := lists.Filter(items, keep)
-	if len(kept) < len(items) {
-		object[list] = kept
+// servedBy returns the hostnames and Gateways of a live Ingress or HTTPRoute.
+func servedBy(live *unstructured.Unstructured) (route Route) {
+	var spec struct {
+		Hostnames  []string                   `json:"hostnames"`
+		ParentRefs []v1beta2.ParentReference  `json:"parentRefs"`
+		Rules      []networkingv1.IngressRule `json:"rules"`
 	}
-	return len(kept) > 0
+	object, _ := live.Object["spec"].(fields)
+	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object, &spec) // a malformed one serves nothing
+
+	route.Hostnames = spec.Hostnames
+	route.Gateway.ParentRefs = spec.ParentRefs
+	if live.GetKind() == KindIngress {
+		route.Ingress = &v1beta2.IngressRoute{}
+		route.Hostnames = lists.Map(spec.Rules, func(rule networkingv1.IngressRule) string { return rule.Host })
+	}
+	return route
 }
 
-func (r Route) hasHost(host any) bool {
-	name, _ := host.(string)
-	return r.serves(name)
+// setServed is the inverse of servedBy. It leaves the backend, and spec.tls, which routes nothing.
+func setServed(live *unstructured.Unstructured, route Route) {
+	spec := live.Object["spec"].(fields)
+	if route.Ingress == nil {
+		spec["hostnames"] = route.Hostnames
+		spec["parentRefs"] = route.Gateway.ParentRefs
+		return
+	}
+
+	paths := spec["rules"].([]any)[0].(fields)["http"] // all rules have the same
+	spec["rules"] = lists.Map(route.Hostnames, func(host string) fields { return fields{"host": host, "http": paths} })
+}
+
+// intersect returns the running route with only the hostnames and Gateways that are also wanted, and whether it still
+// serves any client. The IngressClass is that of the live object, because it may be a default.
+func intersect(running, wanted Route, live *unstructured.Unstructured) (both Route, servesAny bool) {
+	both = running
+	both.Hostnames = lists.Filter(running.Hostnames, wanted.serves)
+	for _, host := range wanted.Hostnames {
+		if running.serves(host) && !slices.Contains(both.Hostnames, host) {
+			both.Hostnames = append(both.Hostnames, host)
+		}
+	}
+	both.Gateway.ParentRefs = shareParents(running.Gateway.ParentRefs, wanted.Gateway.ParentRefs, live.GetNamespace())
+
+	class, _, _ := unstructured.NestedString(live.Object, "spec", "ingressClassName")
+	keepsClass := running.Ingress != nil && wanted.Ingress != nil &&
+		slices.Contains([]string{"", class}, wanted.Ingress.IngressClassName)
+	return both, len(both.Hostnames) > 0 && (keepsClass || len(both.Gateway.ParentRefs) > 0)
 }
 
 // serves reports whether the route has the hostname, or a wildcard that includes it. That stands for one label in an
@@ -88,45 +119,17 @@ func (r Route) serves(host string) bool {
 	})
 }
 
-// narrowIngress leaves spec.tls, which routes nothing.
-func narrowIngress(spec fields, wanted Route) (servesAny bool) {
-	if class := wanted.Ingress.IngressClassName; class != "" && spec["ingressClassName"] != class {
-		return false
-	}
-	return keepItems(spec, "rules", func(item any) bool {
-		rule, _ := item.(fields)
-		return wanted.hasHost(rule["host"])
-	})
-}
-
-func narrowHTTPRoute(spec fields, wanted Route, namespace string) (servesAny bool) {
-	items, _ := spec["parentRefs"].([]any)
-	var parents []any
-	for _, item := range items {
-		parents = append(parents, narrowParent(item, wanted.Gateway.ParentRefs, namespace)...)
-	}
-	spec["parentRefs"] = parents
-
-	hasHosts := keepItems(spec, "hostnames", wanted.hasHost)
-	return hasHosts && len(parents) > 0
-}
-
-// narrowParent returns the references to those listeners of a live parent that are still wanted.
-func narrowParent(item any, wanted []v1beta2.ParentReference, namespace string) (kept []any) {
-	var live v1beta2.ParentReference
-	object, _ := item.(fields)
-	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object, &live) // a malformed one matches nothing
-
-	for _, ref := range wanted {
-		if includes(ref, live, namespace) {
-			return []any{item}
+// shareParents returns the references to the listeners that both lists select.
+func shareParents(running, wanted []v1beta2.ParentReference, namespace string) (both []v1beta2.ParentReference) {
+	for _, old := range running {
+		if slices.ContainsFunc(wanted, func(ref v1beta2.ParentReference) bool { return includes(ref, old, namespace) }) {
+			both = append(both, old)
+			continue
 		}
-		if includes(live, ref, namespace) {
-			narrower, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(&ref) // this type always converts
-			kept = append(kept, narrower)
-		}
+		isPart := func(ref v1beta2.ParentReference) bool { return includes(old, ref, namespace) }
+		both = append(both, lists.Filter(wanted, isPart)...)
 	}
-	return kept
+	return both
 }
 
 // includes reports whether outer selects every listener that inner selects.

@@ -30,6 +30,7 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 	preparation := r.runUntilStop(ctx,
 		r.observeIsolation,
 		r.guardDeletion, // before any server is created
+		r.narrowNetwork, // before any check, so that none can delay it
 	)
 	if preparation.Stops() {
 		return preparation
@@ -44,12 +45,9 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 	}
 	out := r.runPhases(ctx, steps)
 
-	// These run however those steps ended, because access is removed, certificates expire and Nodes vanish while a
-	// cluster is blocked. They change nothing in a cluster that follows its spec.
-	r.narrowNetwork(ctx, out)
-	r.renewCertificates(ctx, out)
-	r.withdrawClientCAs(ctx, out)
-	r.restartForCredentials(ctx, out)
+	// Certificates expire and Nodes vanish while the rollout and the recovery cannot run. These steps change nothing in a
+	// cluster that follows its spec.
+	r.loadCredentials(ctx, out)
 	r.reportLostServers(ctx)
 	return out
 }
@@ -66,14 +64,21 @@ type phases struct {
 	changes []stepFunc
 }
 
-// runPhases runs the phases in order. The logins follow the checks, whatever their verdict, so that no later step can
-// delay a revocation.
+// runPhases runs the phases in order. The certificates and the logins follow the checks, whatever their verdict, so
+// that no later step can delay a revocation.
 func (r *reconciliation) runPhases(ctx context.Context, steps phases) outcome.Outcome {
-	if basics := r.runUntilStop(ctx, steps.basics...); basics.Stops() {
-		return r.syncAccounts(ctx, basics)
+	basics := r.runUntilStop(ctx, steps.basics...)
+	verdict := basics
+	if !basics.Stops() {
+		verdict = r.runUntilStop(ctx, steps.checks...)
 	}
 
-	verdict := r.syncAccounts(ctx, r.runUntilStop(ctx, steps.checks...))
+	verdict = r.syncCertificates(ctx, verdict)
+	verdict = r.syncAccounts(ctx, verdict)
+	if basics.Stops() {
+		return basics
+	}
+
 	if upkeep := r.runUntilStop(ctx, steps.upkeep...); upkeep.Stops() {
 		return upkeep
 	}
@@ -112,7 +117,6 @@ func (r *reconciliation) convergingSteps() phases {
 		},
 		changes: []stepFunc{
 			// Create what is missing.
-			r.ensureCertificates,
 			r.ensureSystemUsers,
 			r.renderSpec,
 			r.syncWorkloads,

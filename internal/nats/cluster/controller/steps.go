@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/accounts"
@@ -62,7 +63,7 @@ type reconciliation struct {
 	connections    links.Observation     // observeLinks
 	supercluster   workload.Supercluster // resolveLinks
 	generatesUsers bool                  // checkSpec
-	certs          certificates.Result   // ensureCertificates
+	certs          certificates.Result   // syncCertificates
 	rendered       *render.Output        // renderSpec
 	nameConflict   wait.Wait             // syncWorkloads
 	volumesInUse   []wait.Wait           // syncWorkloads
@@ -72,7 +73,6 @@ type reconciliation struct {
 	restarter      rollout.Actor         // prepareRollout
 	rollout        *rollout.Plan         // setRollout
 	recovery       *recovery.Plan        // recoverServers
-	caReload       reload.Plan           // withdrawClientCAs
 }
 
 func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliation {
@@ -141,6 +141,15 @@ func (r *reconciliation) guardDeletion(ctx context.Context) outcome.Outcome {
 	return out
 }
 
+// narrowNetwork ends the access that the spec removes from the NetworkPolicy and the Services. syncWorkloads adds the
+// access that the spec gives.
+func (r *reconciliation) narrowNetwork(ctx context.Context) outcome.Outcome {
+	changes, err := r.isolation.Narrow(ctx, r.env, r.snap, r.Namespace, r.Mesh)
+	r.report.Network = changes
+	r.noteError(err)
+	return outcome.Continue()
+}
+
 func (r *reconciliation) reclaimObjects(ctx context.Context) outcome.Outcome {
 	return reclaim.Run(ctx, r.env, r.snap, &r.memory.contents)
 }
@@ -188,14 +197,31 @@ func (r *reconciliation) reviewAccounts(ctx context.Context) outcome.Outcome {
 	return out
 }
 
-// syncAccounts applies the logins of the spec or, if the verdict of the earlier steps stops, those that the running
-// spec has too. It returns the verdict, unless only its own write has failed.
+// syncCertificates reads, issues and renews the certificates. If the verdict of the earlier steps stops, it creates
+// none for the new spec. It returns the verdict, unless only its own write has failed.
+func (r *reconciliation) syncCertificates(ctx context.Context, verdict outcome.Outcome) outcome.Outcome {
+	certs, err := certificates.Run(ctx, r.env, r.snap, verdict.Stops())
+	r.certs = certs
+	r.report.Rotations = certs.Rotations
+	switch {
+	case verdict.Stops():
+		r.noteError(err)
+		return verdict
+	case len(apply.Foreign(err)) > 0: // only a dry run returns a name conflict
+		return step.Block(step.GateSupported.Closed(err.Error()))
+	}
+	return step.Fail(r.cluster, err)
+}
+
+// syncAccounts applies the logins of the spec. While the edit is blocked or waits for a certificate, it applies only
+// those that the running spec has too. It returns the verdict, unless only its own write has failed.
 func (r *reconciliation) syncAccounts(ctx context.Context, verdict outcome.Outcome) outcome.Outcome {
-	if verdict.Stops() {
-		r.accountsEdit = accounts.Edit{}
+	edit := r.accountsEdit
+	if verdict.Stops() || len(r.certs.Waiting) > 0 {
+		edit = accounts.Edit{}
 	}
 
-	result, err := accounts.Apply(ctx, r.env, r.snap, r.accountsEdit)
+	result, err := accounts.Apply(ctx, r.env, r.snap, edit)
 	r.accounts = result
 	r.report.Accounts = result
 	r.input.AccountsRevision = result.Revision
@@ -323,12 +349,6 @@ func (r *reconciliation) planWorkloads(snap observe.Snapshot, rendered render.Ou
 	return workload.Decide(in)
 }
 
-func (r *reconciliation) ensureCertificates(ctx context.Context) outcome.Outcome {
-	certs, out := certificates.Run(ctx, r.env, r.snap)
-	r.certs = certs
-	return out
-}
-
 // ensureSystemUsers generates the system users if the spec needs them. It adds a name conflict to r.certs instead of
 // stopping, so that syncWorkloads reports all foreign objects together.
 func (r *reconciliation) ensureSystemUsers(ctx context.Context) outcome.Outcome {
@@ -351,7 +371,6 @@ func (r *reconciliation) ensureSystemUsers(ctx context.Context) outcome.Outcome 
 
 func (r *reconciliation) renderSpec(context.Context) outcome.Outcome {
 	r.report.Waiting = r.certs.Waiting
-	r.report.Rotations = r.certs.Rotations
 
 	rendered, out := workload.Render(r.snap, r.input, r.certs)
 	if out.Stops() {
@@ -369,7 +388,10 @@ func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
 	plan := r.planWorkloads(r.snap, *r.rendered)
 	applied, out := workload.Run(ctx, r.env, r.snap, *r.rendered, plan, r.certs)
 	if out.Stops() {
-		r.certs = applied.Certificates // for renewCertificates
+		r.certs = applied.Certificates // for loadCredentials
+	}
+	if applied.IsNetworkApplied {
+		r.report.Network = reach.Changes{}
 	}
 
 	r.nameConflict = applied.Conflict
@@ -387,47 +409,27 @@ func (r *reconciliation) awaitTakeover(context.Context) outcome.Outcome {
 	return step.Block(workload.CheckTakeover(r.snap))
 }
 
-// renewCertificates renews the certificates if the steps have stopped. end is the outcome of the last one.
-func (r *reconciliation) renewCertificates(ctx context.Context, end outcome.Outcome) {
-	r.certs = certificates.RenewIfStopped(ctx, r.env, r.snap, r.certs, end)
-	r.report.Rotations = r.certs.Rotations
-}
-
-// withdrawClientCAs ends the trust in removed client CAs on the servers that reloadServers has not updated.
-func (r *reconciliation) withdrawClientCAs(ctx context.Context, end outcome.Outcome) {
-	pending, err := certificates.WithdrawClientCAs(ctx, r.env, r.snap, r.certs, r.changes, r.isRolloutBlocked(end))
-	r.caReload = pending
-	r.report.CAReload = pending
-	r.noteError(err)
-}
-
-// narrowNetwork limits the NetworkPolicy and the Services to what both the running and the new spec admit.
-func (r *reconciliation) narrowNetwork(ctx context.Context, end outcome.Outcome) {
-	if r.env.DryRun && !end.Stops() { // the whole edit would apply
-		return
+// loadCredentials makes the servers load the certificates, client CAs and logins that reloadServers and rollOut have
+// not brought them. end is the outcome of the last step.
+func (r *reconciliation) loadCredentials(ctx context.Context, end outcome.Outcome) {
+	blocker := step.First(end.Waits...)
+	lacksCertificate := len(r.certs.Waiting) > 0
+	if blocker.Blocks() || lacksCertificate {
+		certificates.ReloadRenewed(ctx, r.env, r.snap, r.certs)
 	}
 
-	changes, err := r.isolation.Narrow(ctx, r.env, r.snap, r.Namespace, r.Mesh)
-	r.report.Network = changes
+	areStepsBlocked := lacksCertificate || (blocker.Blocks() && !step.IsFailure(blocker))
+	isRolloutBlocked := areStepsBlocked || r.restarter.IsHeld(r.rollout)
+	pending, err := certificates.WithdrawClientCAs(ctx, r.env, r.snap, r.certs, r.changes, isRolloutBlocked)
+	r.report.CAReload = pending
 	r.noteError(err)
-}
-
-// isRolloutBlocked reports whether the rollout or the steps are blocked. end is the outcome of the last step.
-func (r *reconciliation) isRolloutBlocked(end outcome.Outcome) bool {
-	blocker := step.First(end.Waits...)
-	areStepsBlocked := blocker.Blocks() && !step.IsFailure(blocker)
-	return areStepsBlocked || r.restarter.IsHeld(r.rollout)
-}
-
-// restartForCredentials restarts the servers that cannot reload a login or certificate while the rollout is blocked.
-func (r *reconciliation) restartForCredentials(ctx context.Context, end outcome.Outcome) {
-	if !r.isRolloutBlocked(end) {
+	if !isRolloutBlocked {
 		return
 	}
 
 	wanted := credentialrestart.Credentials{
 		AccountsRevision: r.accounts.Revision, Extended: r.accounts.Extended, Certificates: r.certs.Usable(),
-		UnwrittenCAs: slices.Sorted(maps.Keys(r.caReload.Restarts())),
+		UnwrittenCAs: slices.Sorted(maps.Keys(pending.Restarts())),
 	}
 	plan, err := credentialrestart.Run(ctx, r.env, r.snap, wanted)
 	r.report.Credentials = plan

@@ -60,7 +60,8 @@ func Exposures(cluster *v1beta1.NatsCluster) map[string]reach.Exposure {
 		disabled := lists.Filter([]string{nameMonitor, WebSocket, MQTT}, func(name string) bool {
 			return !slices.ContainsFunc(spec.Ports, func(port corev1.ServicePort) bool { return port.Name == name })
 		})
-		all[object.GetName()] = reach.Exposure{Type: spec.Type, Ranges: spec.LoadBalancerSourceRanges, Disabled: disabled}
+		ranges := reach.SourceRanges(spec.LoadBalancerSourceRanges, object.GetAnnotations())
+		all[object.GetName()] = reach.Exposure{Type: spec.Type, Ranges: ranges, Disabled: disabled}
 	}
 	return all
 }

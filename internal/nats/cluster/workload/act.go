@@ -36,6 +36,8 @@ type Result struct {
 	Conflict wait.Wait
 	// VolumesInUse has a wait for each server that stays down because another Pod uses its PVC, or the user fills it.
 	VolumesInUse []wait.Wait
+	// IsNetworkApplied is true if the Services and the NetworkPolicy now follow the spec.
+	IsNetworkApplied bool
 }
 
 // Run carries out the plan. It stops the reconcile unless the servers are ready to be updated.
@@ -89,6 +91,7 @@ func Run(
 		return result, failure
 	}
 	result.Conflict = step.First(failure.Waits...)
+	result.IsNetworkApplied = result.IsNetworkApplied || (env.DryRun && len(certs.Waiting) == 0)
 
 	if len(plan.Discard) > 0 || plan.Held.Blocks() {
 		return result, outcome.Retry(step.WhenBusy, "creating servers")
@@ -112,7 +115,11 @@ func act(
 ) error {
 	optional := &inventory{Env: env, Cluster: snap.Cluster, Servers: snap.Known()}
 	optionalErr := optional.sync(ctx, out, into)
-	sharedErr := applyShared(ctx, env, snap.Cluster, out.Shared)
+	var sharedErr error
+	if !optional.isEditWaiting(into.Certificates) {
+		sharedErr = applyShared(ctx, env, snap.Cluster, out.Shared)
+		into.IsNetworkApplied = optionalErr == nil && sharedErr == nil
+	}
 	relabelErr := relabelSurplus(ctx, env.Applier, snap, out)
 
 	serverErrs := make([]error, len(out.Servers))

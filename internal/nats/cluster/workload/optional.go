@@ -38,8 +38,11 @@ func (i *inventory) sync(ctx context.Context, rendered render.Output, into *Resu
 	var errs []error
 	errs = append(errs, i.requestCertificates(ctx, &into.Certificates))
 	errs = append(errs, i.ensurePodMonitor(ctx, into))
+	isWaiting := i.isEditWaiting(into.Certificates)
 	for _, object := range rendered.Optional {
-		errs = append(errs, i.add(ctx, object))
+		if _, isService := object.(*corev1.Service); !isService || !isWaiting {
+			errs = append(errs, i.add(ctx, object))
+		}
 	}
 
 	if i.Cluster.Spec.StaticAuth != nil || slices.ContainsFunc(i.Servers, observe.Server.MountsAccounts) {
@@ -47,16 +50,22 @@ func (i *inventory) sync(ctx context.Context, rendered render.Output, into *Resu
 	}
 
 	err := errors.Join(errs...)
-	if err == nil {
+	if err == nil && !isWaiting {
 		err = i.prune(ctx)
 	}
-	if err != nil {
+	if err != nil || isWaiting {
 		i.Entries = append(i.Entries, i.Cluster.Status.Inventory...)
 	}
 
 	sorted := slices.Sorted(slices.Values(i.Entries))
 	into.Inventory = new(slices.Compact(sorted))
 	return err
+}
+
+// isEditWaiting reports whether running servers cannot get the spec for lack of a certificate. Their Services and
+// NetworkPolicy must then admit no new client.
+func (i *inventory) isEditWaiting(certs certificates.Result) bool {
+	return len(certs.Waiting) > 0 && len(i.Servers.Running()) > 0
 }
 
 // requestCertificates applies the cert-manager Certificates, and records in certs why any of them is not issued.

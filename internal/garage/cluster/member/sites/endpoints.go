@@ -5,12 +5,12 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
@@ -24,31 +24,23 @@ type Endpoints struct {
 	Problems []string
 }
 
-// SyncEndpoints creates, updates and deletes the Services for publicEndpoint. It fails only if it cannot list them.
-func SyncEndpoints(ctx context.Context, env step.Env, snap observe.Snapshot) (Endpoints, outcome.Outcome) {
+// ReadEndpoints returns the addresses of the Services for publicEndpoint. It fails only if it cannot list them.
+func ReadEndpoints(ctx context.Context, env step.Env, snap observe.Snapshot) (Endpoints, outcome.Outcome) {
 	desired, backends := desiredServices(snap)
 	found := Endpoints{Services: len(desired), Addresses: map[string]string{}}
-	hadEndpoints := meta.FindStatusCondition(snap.Cluster.Status.Conditions, v1beta2.ConditionPublicEndpointReady) != nil
-	if len(desired) == 0 && !hadEndpoints {
+	if len(desired) == 0 {
 		return found, outcome.Continue()
 	}
 
-	var list corev1.ServiceList
-	labels := client.MatchingLabels{v1beta2.LabelCluster: snap.Cluster.Name, v1beta2.LabelPublicEndpoint: "true"}
-	if err := env.Client.List(ctx, &list, client.InNamespace(snap.Cluster.Namespace), labels); err != nil {
-		return found, step.Abort(fmt.Errorf("listing Services: %w", err))
+	existing, err := listServices(ctx, env, snap.Cluster)
+	if err != nil {
+		return found, step.Abort(err)
 	}
-
-	var existing []client.Object
 	live := map[string]corev1.Service{}
-	for _, service := range list.Items {
-		existing = append(existing, service.DeepCopy())
+	for _, service := range existing {
 		live[service.Name] = service
 	}
 
-	if err := env.Applier.ApplyAll(ctx, snap.Cluster, desired, existing...); err != nil {
-		found.Problems = append(found.Problems, err.Error())
-	}
 	for _, service := range desired {
 		nodes := backends[service.GetName()]
 		endpoint := snap.Plan.PublicEndpoint(nodes[0].GarageNode)
@@ -60,6 +52,27 @@ func SyncEndpoints(ctx context.Context, env step.Env, snap observe.Snapshot) (En
 		}
 	}
 	return found, outcome.Continue()
+}
+
+// ApplyEndpoints creates, updates and deletes the Services for publicEndpoint.
+func ApplyEndpoints(ctx context.Context, env step.Env, snap observe.Snapshot) error {
+	live, err := listServices(ctx, env, snap.Cluster)
+	if err != nil {
+		return err
+	}
+
+	desired, _ := desiredServices(snap)
+	existing := lists.Map(live, func(service corev1.Service) client.Object { return &service })
+	return env.Applier.ApplyAll(ctx, snap.Cluster, desired, existing...)
+}
+
+func listServices(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) ([]corev1.Service, error) {
+	var list corev1.ServiceList
+	labels := client.MatchingLabels{v1beta2.LabelCluster: cluster.Name, v1beta2.LabelPublicEndpoint: "true"}
+	if err := env.Client.List(ctx, &list, client.InNamespace(cluster.Namespace), labels); err != nil {
+		return nil, fmt.Errorf("listing Services: %w", err)
+	}
+	return list.Items, nil
 }
 
 // desiredServices returns the Services, and their nodes by Service name.

@@ -14,13 +14,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	kitpreview "github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
@@ -39,13 +37,24 @@ const (
 	maxSteps = 4
 )
 
-// Run returns the certificates to mount. A name conflict does not stop the reconcile, because package workload reports
-// all foreign objects together.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
-	cluster := snap.Cluster
-	copies := copier{Env: env, snap: snap, create: true}
+// Run returns the certificates to mount, even with an error. A name conflict is in the result, because package workload
+// reports all foreign objects together.
+//
+// A cluster can stay blocked for longer than its certificates are valid. If isBlocked, Run therefore still renews those
+// that its servers mount, but creates no Secret for the new spec.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot, isBlocked bool) (Result, error) {
+	servers := snap.Known().Existing()
+	if isBlocked && len(servers) == 0 {
+		return Result{}, nil
+	}
+	copies := copier{Env: env, snap: snap, create: !isBlocked}
 	if env.DryRun {
 		return preview(ctx, copies)
+	}
+
+	if isBlocked && render.RoutesSecretOf(servers[0].StatefulSet) != render.MountedRoutesSecret(snap.Cluster) {
+		snap.Cluster = snap.Cluster.DeepCopy()
+		snap.Cluster.Spec.Routes.TLS.Enabled = new(false)
 	}
 
 	in, certs, err := ensure(ctx, env.Applier, env.Events, snap, env.Clock.Now())
@@ -54,56 +63,32 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 	if len(apply.Foreign(err)) > 0 {
 		certs.Conflict = err
 		certs.Waiting = append(certs.Waiting, apply.GateNames.Closed(err.Error()))
-	} else if err != nil {
-		return Result{}, step.Fail(cluster, err)
+		return certs, nil
 	}
-	return certs, outcome.Continue()
+	return certs, err
 }
 
-// preview is Run without writes.
-func preview(ctx context.Context, copies copier) (Result, outcome.Outcome) {
+// preview is Run without writes. It returns a name conflict as its error.
+func preview(ctx context.Context, copies copier) (Result, error) {
+	if !copies.create {
+		ctx = kitpreview.Optional(ctx) // the reason for the block is known without these reads
+	}
+
 	cluster := copies.snap.Cluster
 	in := readInput(ctx, copies.Applier, cluster)
 	plan := Decide(in, copies.Clock.Now())
 	syncErr := copies.sync(ctx, in, &plan.Result)
-	err := errors.Join(apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign), syncErr)
-	if len(apply.Foreign(err)) > 0 {
-		return plan.Result, step.Block(step.GateSupported.Closed(err.Error()))
-	}
 	if plan.Action != nil {
 		plan.addWait(gateRoute, "")
 	}
-	return plan.Result, step.Fail(cluster, err)
+	return plan.Result, errors.Join(apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign), syncErr)
 }
 
-// RenewIfStopped renews and reloads the mounted certificates if the reconcile ended, with out, before it could. A
-// cluster can stay blocked for longer than they are valid. It returns the present certificates.
-func RenewIfStopped(
-	ctx context.Context, env step.Env, snap observe.Snapshot, certs Result, out outcome.Outcome,
-) Result {
+// ReloadRenewed reloads the servers whose mounted certificates were renewed. It needs no valid spec.
+func ReloadRenewed(ctx context.Context, env step.Env, snap observe.Snapshot, certs Result) {
 	servers := snap.Known()
-	stopped := len(out.Waits) > 0 || len(certs.Waiting) > 0
-	if len(servers.Existing()) == 0 || !stopped {
-		return certs
-	}
-	if env.DryRun {
-		previewed, _ := preview(kitpreview.Optional(ctx), copier{Env: env, snap: snap}) // out already explains the stop
-		return previewed
-	}
-	if w := step.First(out.Waits...); w.Blocks() && !step.IsFailure(w) {
-		cluster := snap.Cluster.DeepCopy()
-		mounted := render.RoutesSecretOf(servers.Existing()[0].StatefulSet)
-		if mounted != render.MountedRoutesSecret(cluster) {
-			cluster.Spec.Routes.TLS.Enabled = new(false) // create no Secret for the blocked spec
-		}
-
-		in, renewed, ensureErr := ensure(ctx, env.Applier, env.Events, observe.Snapshot{Cluster: cluster}, env.Clock.Now())
-		copies := copier{Env: env, snap: snap}
-		syncErr := copies.sync(ctx, in, &renewed)
-		if err := errors.Join(ensureErr, syncErr); err != nil {
-			log.FromContext(ctx).Error(err, "Cannot renew the certificates")
-		}
-		certs = renewed
+	if env.DryRun || len(servers.Existing()) == 0 {
+		return
 	}
 
 	actor := reload.Actor{Reloader: env.NATS.Reloader(len(servers))}
@@ -113,7 +98,6 @@ func RenewIfStopped(
 		Processes:   snap.Settled.Servers,
 		Credentials: true,
 	})
-	return certs
 }
 
 // Usable returns an Output that has only the usable certificates.

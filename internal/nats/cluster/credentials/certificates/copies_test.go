@@ -50,9 +50,9 @@ func TestGatewayCertificateWhileTheSpecIsBlocked(t *testing.T) {
 			got.SecretName, source.Name)
 	}
 
-	certs, out := Run(t.Context(), env, snap)
-	if got := certs.Listeners[render.Gateway]; out.Stops() || got.SecretName == source.Name {
-		t.Fatalf("want a copy of the source: %+v, %+v", got, out)
+	certs, err = Run(t.Context(), env, snap, false /* isBlocked */)
+	if got := certs.Listeners[render.Gateway]; err != nil || got.SecretName == source.Name {
+		t.Fatalf("want a copy of the source: %+v, %v", got, err)
 	}
 
 	source.Data = issued(t).Data
@@ -60,7 +60,11 @@ func TestGatewayCertificateWhileTheSpecIsBlocked(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	rotations := RenewIfStopped(t.Context(), env, snap, Result{}, step.Block(step.Invalid("blocked"))).Rotations
+	certs, err = Run(t.Context(), env, snap, true /* isBlocked */)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rotations := certs.Rotations
 	if len(rotations) != 1 || rotations[0].Gate.Reason != v1beta1.ReasonAwaitingConfirmation {
 		t.Errorf("the CA change is not reported: %+v", rotations)
 	}
