@@ -16,6 +16,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -125,12 +126,23 @@ func TestNewClusterIsNotReadyWithoutZones(t *testing.T) {
 	l := startOnNodes(t, "a", "b", "c")
 	cluster := withJetStream("demo", 3)
 	cluster.Spec.Zones.NodeLabel = "row"
+	podTemplate(`{"topologySpreadConstraints":
+		[{"topologyKey": "rack", "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}]}`)(&cluster.Spec)
 	l.Add(cluster)
 	l.until("demo", "created", reason(v1beta1.ConditionProgressing, v1beta1.ReasonZoneUnknown))
 	l.until("demo", "not ready", reason(v1beta1.ConditionReady, v1beta1.ReasonZoneUnknown))
 
 	l.changeAsPlanned(preview.Reload, zonesBy("rack", withSpread))
 	fill(t, l.clientURL(trio...), 3)
+
+	t.Log("The constraint without a labelSelector counts the servers.")
+	spread := env.Get(l, "demo-0-0", &corev1.Pod{}).Spec.TopologySpreadConstraints[0]
+	l.Expect(spread.TopologyKey).To(gomega.Equal("rack"))
+	l.Expect(spread.LabelSelector).NotTo(gomega.BeNil())
+	var counted corev1.PodList
+	selected := client.MatchingLabels(spread.LabelSelector.MatchLabels)
+	l.Must(l.Client.List(l.Context(), &counted, client.InNamespace(l.Namespace), selected))
+	l.Expect(counted.Items).To(gomega.HaveLen(len(trio)))
 }
 
 // monitored has the tags, and the parts of /varz and /jsz that KEDA's nats-jetstream scaler reads.
