@@ -110,6 +110,17 @@ var goals = map[string]float64{
 	"RestoreSelection large/small":        2,
 	"RestoreSelection restore-MiB":        256,
 
+	"BackupIncrement stored/stock":              0.02,
+	"BackupIncrement read/stock":                0.05,
+	"BackupIncrement time/stock":                0.2,
+	"RestoreIncrements time/full":               1.25,
+	"RestoreUnreplicated/cluster time/stock":    2,
+	"RestoreUnreplicated/standalone time/stock": 2,
+	"BackupDistantObjects time/stock":           0.75,
+	"RepeatedCopy time/stock":                   1.5,
+	"LongHistory time/second":                   1.5,
+	"LongHistory MiB":                           256,
+
 	"Speed/Tenants/large/create peak-MiB":         76,
 	"Speed/Installation/large/steady kube-writes": 0,
 
@@ -199,9 +210,12 @@ func benchServers(pattern string) servers {
 	if !selects("ImageChange") {
 		s.garage = s.garage[len(s.garage)-1:]
 	}
-	s.rclone = selects("BackupStream") || selects("BackupBucket") || selects("BackupBusyKeys")
+	s.rclone = slices.ContainsFunc([]string{
+		"BackupStream", "BackupBucket", "BackupBusyKeys", "BackupIncrement", "RestoreUnreplicated",
+	}, selects)
 	s.natsTools = s.rclone || selects("Large") || selects("RestoreStream")
 	s.rclone = s.rclone || selects("RestoreObjects") || selects("RestoreStream")
+	s.rclone = s.rclone || selects("BackupDistantObjects") || selects("RepeatedCopy")
 	s.rclone = s.rclone || (selects("Speed") && selectsScenario(pattern, "Copy"))
 	return s
 }

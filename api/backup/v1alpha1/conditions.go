@@ -27,7 +27,7 @@ const (
 	AnnotationAcceptRunAdoption = "backup.holdfast.dev/accept-run-adoption"
 	// AnnotationAcceptCopyLoss gives up held copies. The next backup prunes them.
 	//   - On: HoldfastBackupSchedule
-	//   - Value: Comma-separated tokens from status.held
+	//   - Value: Comma-separated tokens from status.held, or FOLDER@RUN for all copies of a deleted stream or bucket
 	//   - Cancel: Remove it before the next backup prunes
 	AnnotationAcceptCopyLoss = "backup.holdfast.dev/accept-copy-loss"
 	// Finalizer blocks the deletion of a backup or a restore until its temporary credentials are revoked.

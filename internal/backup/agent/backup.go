@@ -48,8 +48,9 @@ func (a *agent) backup(ctx context.Context) error {
 			copiers = append(copiers, func(ctx context.Context, d *repository.Draft, item repository.Item) (
 				*repository.Item, error,
 			) {
+				item.HasGap = b.PartlyDeleted
+				item.Unfinished = b.Unfinished != ""
 				copied, err := client.Backup(ctx, d, a.slots, item)
-				copied.HasGap = b.PartlyDeleted
 				if b.Unfinished != "" {
 					copied.MarkUnfinished(b.Unfinished)
 				}
@@ -63,24 +64,15 @@ func (a *agent) backup(ctx context.Context) error {
 		return err
 	}
 
-	committed := make([]repository.Summary, len(items))
-	err = a.each(ctx, items, func(i int) (err error) {
-		committed[i], err = a.commit(ctx, draft, items[i], copiers[i])
-		return err
-	})
+	err = a.each(ctx, items, func(i int) error { return a.commit(ctx, draft, items[i], copiers[i]) })
 	if err != nil {
 		return err
 	}
-
-	hasNoCopy := func(item repository.Summary) bool { return item.Kind == "" }
-	committed = slices.DeleteFunc(committed, hasNoCopy)
-	return draft.End(ctx, committed, a.result.Missing)
+	return draft.End(ctx, a.result.Missing)
 }
 
-// commit returns a summary if the run now has a copy of the item, and an error unless that copy is complete.
-func (a *agent) commit(
-	ctx context.Context, draft *repository.Draft, name task.Item, write copier,
-) (repository.Summary, error) {
+// commit adds a copy of the item to the run. It returns an error unless that copy is complete.
+func (a *agent) commit(ctx context.Context, draft *repository.Draft, name task.Item, write copier) error {
 	name.Run = a.Run
 	blank := repository.Item{Summary: repository.Summary{Item: name}}
 	item, err := write(ctx, draft, blank)
@@ -89,22 +81,21 @@ func (a *agent) commit(
 		slog.Info("Discarding the unfinished copy", "item", name, "error", discardErr)
 	}
 	if err != nil {
-		return repository.Summary{}, err
+		return err
 	}
 	if item == nil { // it was deleted at the source
-		return repository.Summary{}, nil
+		return nil
 	}
 
 	if err := draft.Commit(ctx, *item); err != nil {
-		return repository.Summary{}, err
+		return err
 	}
 	slog.Info("Copied", "item", name, "entries", item.Entries, "bytes", item.Bytes)
 	a.succeed(item.Item)
-	item.Settings = nil
 	if item.Unfinished {
 		err = failure.New(task.NotRestored, "%s", item.Problem)
 	} else if item.IsIncomplete() {
 		err = failure.New(task.SourceFailed, "%s", item.Problem)
 	}
-	return item.Summary, err
+	return err
 }

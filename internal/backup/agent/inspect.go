@@ -18,7 +18,7 @@ import (
 // prune applies the retention rules. It reports the remaining runs and copies even if that fails.
 func (a *agent) prune(ctx context.Context) error {
 	var failed error
-	if !a.Retention.KeepsAll() {
+	if a.Retention.Prunes() {
 		failed = a.repo.Prune(ctx, a.Task, time.Now(), &a.result)
 		a.result.KeepsVersions = a.repo.KeepsVersions()
 	}
@@ -30,14 +30,19 @@ func (a *agent) prune(ctx context.Context) error {
 
 	// A rehearsal's copy says nothing about the backups of this schedule.
 	catalog = slices.DeleteFunc(catalog, func(run *repository.Run) bool { return run.Writer != a.Retention.Writer })
-	for _, c := range a.choose(catalog, task.Newest) {
-		var rotation repository.Rotation
-		err := a.repo.ReadNote(ctx, c, &rotation, c.Notes(repository.Verified)...)
-		failed = cmp.Or(failed, err)
-		c.Checked = rotation.Oldest
-		a.succeed(c.Item)
+	copies := a.choose(catalog, task.Newest)
+	var group errgroup.Group
+	group.SetLimit(repository.SmallTransfers)
+	for _, c := range copies {
+		group.Go(func() error {
+			rotation, err := a.repo.Rotation(ctx, c)
+			c.Checked = rotation.Oldest
+			a.succeed(c.Item)
+			return err
+		})
 	}
-	return failed
+	noteErr := group.Wait()
+	return cmp.Or(failed, noteErr)
 }
 
 func (a *agent) inspect(ctx context.Context) error {
@@ -190,16 +195,19 @@ func (a *agent) listRuns(ctx context.Context) (repository.Catalog, error) {
 	for _, run := range catalog {
 		listed := task.Run{Name: run.Name, Started: run.Started, Writer: run.Writer}
 		verified := 0
-		for _, c := range (repository.Catalog{run}).Latest() {
+		for c := range run.All() {
 			listed.Items++
 			listed.Entries += c.Entries
 			listed.Bytes += c.Bytes
 			if c.IsVerified() {
 				verified++
 			}
+			if c.IsRepeat() {
+				listed.Unchanged++
+			}
 		}
 		listed.Verified = verified > 0
-		listed.Partial = !run.Ended || len(run.Missing) > 0 || verified < len(run.Items)
+		listed.Partial = !run.Ended || len(run.Missing) > 0 || verified < run.Written()
 		if listed.Items > 0 {
 			a.result.Runs = append(a.result.Runs, listed)
 		}

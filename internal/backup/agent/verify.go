@@ -18,11 +18,16 @@ import (
 // allShares is the percentage at which a verification reads every file.
 const allShares = 100
 
+// lastNoteTimeout bounds the note about the repeats while the Job is being stopped.
+const lastNoteTimeout = 15 * time.Second
+
 type verifier struct {
 	*agent
 	// earlier has the runs of catalog before the one to verify.
 	catalog, earlier repository.Catalog
 	exists           func(name string, size int64) bool
+	// now is the same for all items, so that their rotations stay equal.
+	now time.Time
 }
 
 func (a *agent) verify(ctx context.Context) error {
@@ -36,16 +41,14 @@ func (a *agent) verify(ctx context.Context) error {
 		return failure.New(task.RunNotFound, "the destination has no run %s", a.Run)
 	}
 
-	v := verifier{agent: a, catalog: catalog, earlier: catalog[:slices.Index(catalog, run)]}
+	v := verifier{agent: a, catalog: catalog, earlier: catalog[:slices.Index(catalog, run)], now: time.Now()}
 	v.exists, err = a.repo.Inventory(ctx)
 	if err != nil {
 		return err
 	}
 
-	for folder, item := range run.Items {
-		if run.Copy(folder) == nil {
-			a.fail(item.Item, failure.New(task.Corrupt, "its copy.json is missing"))
-		}
+	for _, item := range run.Lost() {
+		a.fail(item, failure.New(task.Corrupt, "its copy.json is missing, or its shared.json or unchanged.json"))
 	}
 	return v.verifyCopies(ctx, run)
 }
@@ -59,31 +62,64 @@ func (v verifier) verifyCopies(ctx context.Context, run *repository.Run) error {
 		}
 		hasVerdict := c.IsVerified() || c.IsDamaged()
 		hasOtherWriter := v.catalog.Find(c.Run).Writer != run.Writer
-		return hasVerdict || hasOtherWriter || run.Omits(c.Folder())
+		return hasVerdict || hasOtherWriter || c.IsRepeat() || run.Omits(c.Folder())
 	})
 
 	// Small copies come first, in case the Job runs out of time.
 	slices.SortStableFunc(copies, func(a, b *repository.Copy) int { return cmp.Compare(a.Bytes, b.Bytes) })
 	items := lists.Map(copies, func(c *repository.Copy) task.Item { return c.Item })
-	return v.each(ctx, items, func(i int) error {
-		if !v.Resume || !copies[i].IsVerified() {
-			if err := v.verifyCopy(ctx, copies[i]); err != nil {
-				return err
-			}
+	rotations := make([]*repository.Rotation, len(copies))
+	err := v.each(ctx, items, func(i int) error {
+		c := copies[i]
+		if v.Resume && c.IsVerified() {
+			v.succeed(items[i])
+			return nil
 		}
-		v.succeed(items[i])
-		return nil
+		rotation, err := v.rotation(ctx, c)
+		if err == nil {
+			err = v.verifyCopy(ctx, c, rotation)
+		}
+		if err == nil && c.IsRepeat() {
+			rotations[i] = rotation
+		} else if err == nil {
+			v.succeed(items[i])
+		}
+		return err
 	})
+	noteErr := v.noteRepeats(ctx, run, copies, rotations)
+	return cmp.Or(err, noteErr)
 }
 
-// verifyCopy verifies a copy and notes the verdict. It reads the files that were never verified, those that the
-// destination does not list with the right size, and those whose turn it is in the rotation.
-func (v verifier) verifyCopy(ctx context.Context, c *repository.Copy) error {
-	rotation, err := v.rotation(ctx, c)
-	if err != nil {
-		return err
+// noteRepeats notes and reports the copies that have a rotation, also if the Job is being stopped.
+func (v verifier) noteRepeats(
+	ctx context.Context, run *repository.Run, copies []*repository.Copy, rotations []*repository.Rotation,
+) error {
+	if ctx.Err() != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), lastNoteTimeout)
+		defer cancel()
 	}
 
+	var items []task.Item
+	passed := map[string]repository.Rotation{}
+	for i, rotation := range rotations {
+		if rotation != nil {
+			items = append(items, copies[i].Item)
+			passed[copies[i].Folder()] = *rotation
+		}
+	}
+	if err := v.repo.NoteRepeats(ctx, run, passed); err != nil {
+		return err
+	}
+	for _, item := range items {
+		v.succeed(item)
+	}
+	return nil
+}
+
+// verifyCopy verifies a copy and notes the verdict, except that a repeat has passed. It reads the files that were never
+// verified, those that the destination does not list with the right size, and those whose turn it is in the rotation.
+func (v verifier) verifyCopy(ctx context.Context, c *repository.Copy, rotation *repository.Rotation) error {
 	item, err := v.repo.Record(ctx, c.Item)
 	switch {
 	case err != nil: // an unreadable record gets its verdict below
@@ -104,6 +140,8 @@ func (v verifier) verifyCopy(ctx context.Context, c *repository.Copy) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
+	case err == nil && c.IsRepeat() && !c.IsDamaged():
+		return nil
 	case err == nil:
 		return v.repo.AddNote(ctx, c, repository.Verified, rotation)
 	case isUnusable && !c.IsDamaged():
@@ -130,12 +168,12 @@ func (v verifier) rotation(ctx context.Context, c *repository.Copy) (*repository
 		}
 		*rotation = repository.Rotation{}
 		if previous.IsVerified() {
-			err = v.repo.ReadNote(ctx, previous, rotation, previous.Notes(repository.Verified)...)
+			*rotation, err = v.repo.Rotation(ctx, previous)
 			break
 		}
 		rotation.Advance(allShares, run.Started)
 	}
-	rotation.Advance(percent, time.Now())
+	rotation.Advance(percent, v.now)
 	return rotation, err
 }
 

@@ -55,7 +55,7 @@ type backup struct {
 func (c *Client) Backup(
 	ctx context.Context, draft *repository.Draft, slots Slots, item repository.Item,
 ) (repository.Item, error) {
-	index, err := draft.NewIndex(item)
+	index, err := draft.NewIndex()
 	if err != nil {
 		return item, err
 	}
@@ -72,16 +72,18 @@ func (c *Client) Backup(
 	group.Go(func() error { return b.record(ctx, queue, index) })
 	err = group.Wait()
 	if err == nil {
-		item, err = index.Upload(ctx)
+		item, err = index.Upload(ctx, b.withLosses(item))
 	}
 	if err != nil { // also when the Job is being stopped
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastNoteTimeout)
 		defer cancel()
 		_ = b.note(ctx) // the first error is the one to report
-		return item, err
 	}
+	return item, err
+}
 
-	item.Weight = item.Entries
+// withLosses returns the item with the objects that could not be read.
+func (b *backup) withLosses(item repository.Item) repository.Item {
 	item.Lacks = int64(b.unreadable.count)
 	if item.Lacks > 0 {
 		item.Problem = item.Failed("%v", b.unreadable.describe("cannot be read")).Problem
@@ -91,7 +93,7 @@ func (c *Client) Backup(
 			item.Unread = append(item.Unread, object.Key)
 		}
 	}
-	return item, nil
+	return item
 }
 
 // record writes the queued objects to the index, and notes those that this run has stored.

@@ -96,7 +96,7 @@ func (v Verification) scan(ctx context.Context, group *errgroup.Group, found *fi
 		}
 		reading.Wait()
 		cost = 0
-		if len(found.keys) == 0 && ctx.Err() == nil {
+		if len(found.keys) == 0 && ctx.Err() == nil && !v.Entry.IsRepeat() { // other runs would see a repeat's note
 			if err := v.Repository.AddNote(ctx, v.Entry, repository.Checked, object.Key); err != nil {
 				return err
 			}

@@ -211,6 +211,9 @@ func (b *backup) reportUnmatched(fields []string) {
 
 // addSources waits briefly for sources that are unavailable, and then goes on with the others.
 func (b *backup) addSources(ctx context.Context, t *task.Task) error {
+	if !b.isMoved() {
+		t.Retention = jobs.Retention(b.of)
+	}
 	problems := b.issueCredentials(ctx, t)
 	for _, err := range problems {
 		if sources.IsPreparing(err) {
@@ -359,7 +362,7 @@ func (b *backup) prune(ctx context.Context) error {
 		t.Clusters = admittedClusters(owner.Site{Cluster: b.ClusterID, Via: b.of})
 		return nil
 	})
-	if secret != "" && !policy.KeepsAll() {
+	if secret != "" && policy.Prunes() {
 		job.Destination.S3.CredentialsSecretRef.Name = secret
 	}
 
@@ -376,8 +379,8 @@ func (b *backup) prune(ctx context.Context) error {
 
 	if copies := countCopies(result.Runs); copies > manyCopies {
 		b.Events.Warning(b.of, nil, "TooManyCopies", string(task.Prune), fmt.Sprintf("The destination has %d copies of "+
-			"streams and buckets, and every Job needs about 1 KiB of memory for each. Raise the memory in spec.job.resources, "+
-			"and then set or shorten spec.retention", copies))
+			"changed streams and buckets, and every Job needs about 1 KiB of memory for each. Raise the memory in "+
+			"spec.job.resources, and then set or shorten spec.retention", copies))
 	}
 
 	b.object.Status.Inventory = inventory(result, policy)
@@ -397,9 +400,10 @@ func (b *backup) prune(ctx context.Context) error {
 // manyCopies is the size of a catalog that takes about half of a Job's default memory.
 const manyCopies = 100_000
 
+// countCopies leaves out the unchanged copies, which take almost no memory.
 func countCopies(runs []task.Run) (copies int) {
 	for _, run := range runs {
-		copies += run.Items
+		copies += run.Items - run.Unchanged
 	}
 	return copies
 }

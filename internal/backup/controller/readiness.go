@@ -61,7 +61,7 @@ func (s *scheduler) check(ctx context.Context) error {
 func (s *scheduler) checkPruning(ctx context.Context) {
 	destination := s.object.Spec.Destination
 	secret := s.object.Spec.Retention.CredentialsSecretRef.Name
-	if secret == "" || jobs.Retention(s.object).KeepsAll() {
+	if secret == "" || !jobs.Retention(s.object).Prunes() {
 		return
 	}
 

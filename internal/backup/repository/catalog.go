@@ -3,21 +3,23 @@ package repository
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
-	"fmt"
+	"iter"
 	"log/slog"
 	"maps"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/retention"
+	"github.com/holdfast-dev/holdfast/internal/backup/s3client"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
@@ -30,106 +32,6 @@ const (
 	recordFile   = "copy.json"
 )
 
-// A Summary is what retention and the choice of a copy need of its record.
-type Summary struct {
-	task.Item
-	// Weight is retention.Copy.Weight.
-	Weight int64 `json:"weight,omitempty"`
-	// HasGap is true while a stream lacks messages that a server has lost, even if that no longer fails a backup.
-	// For a bucket, it is task.Target.PartlyDeleted.
-	HasGap bool `json:"hasGap,omitempty"`
-	// Unfinished is retention.Copy.Unfinished.
-	Unfinished bool `json:"unfinished,omitempty"`
-	// Suspected is retention.Copy.Suspected.
-	Suspected bool `json:"suspected,omitempty"`
-	// Gaps is retention.Copy.Gaps.
-	Gaps int `json:"gaps,omitempty"`
-	// DeniesGaps is true if no client can delete one of a stream's messages.
-	DeniesGaps bool `json:"deniesGaps,omitempty"`
-	// Replaced names the Secrets whose seed is not the first that was backed up.
-	Replaced []string `json:"replaced,omitempty"`
-	// Follows names the origins of a stream that are in other accounts or domains.
-	Follows []string `json:"follows,omitempty"`
-	// StoredIn is the run that has a stream's files. If they are an increment, FullCopyIn is the run that began its chain.
-	StoredIn   string `json:"storedIn,omitempty"`
-	FullCopyIn string `json:"fullCopyIn,omitempty"`
-	// Created is when a stream was created, and Taken is when the backup had read it. Format 2 has neither.
-	Created time.Time `json:"created,omitzero"`
-	Taken   time.Time `json:"taken,omitzero"`
-	// Line is the same for copies of which each has inherited only from the one before it. It can be empty.
-	Line string `json:"line,omitempty"`
-}
-
-// IsIncomplete reports whether the backup could not read a part of the item. Problem says which.
-func (i Summary) IsIncomplete() bool { return i.Lacks > 0 || i.LacksConsumers }
-
-// MarkUnfinished makes the copy that of a half-restored item, and puts the cause before any other problem.
-func (i *Summary) MarkUnfinished(cause string) {
-	i.Unfinished = true
-	i.Problem = i.Failed("%s", strings.TrimSuffix(cause+"; "+i.Problem, "; ")).Problem
-}
-
-// An Item is the record of a copy.
-type Item struct {
-	Summary
-	Finished time.Time `json:"finished"`
-	// Files has the files in the item's folder. A bucket's objects are in its index instead.
-	Files map[string]task.Digest `json:"files"`
-
-	// Seeds has the hashes of the NATS identity seeds that each Secret has had, in the order of their appearance.
-	Seeds map[string][]string `json:"seeds,omitempty"`
-
-	// Unread has the keys of the objects that a bucket's copy lacks. It is empty if they are too many to name.
-	Unread []string `json:"unread,omitempty"`
-
-	// The other fields are those of a stream. Fingerprint changes with its configuration, messages and consumers.
-	task.Upkeep
-	Fingerprint  string `json:"fingerprint,omitempty"`
-	LastSequence uint64 `json:"lastSequence,omitempty"`
-	// Pieces has the earlier archives that an increment needs, oldest first.
-	Pieces []Piece `json:"pieces,omitempty"`
-	// Through and Archived are Piece.Through and Piece.Messages of the copy's own archive. No message up to Through is
-	// later than Newest.
-	Through  uint64    `json:"through,omitempty"`
-	Archived uint64    `json:"archived,omitempty"`
-	Newest   time.Time `json:"newest,omitzero"`
-	// Lost has some sequences that a server has lost. LostBy is its name if other replicas may have them.
-	Lost   []uint64 `json:"lost,omitempty"`
-	LostBy string   `json:"lostBy,omitempty"`
-	// SourceDamaged is true if a NatsCluster reported damage in the only replica.
-	SourceDamaged bool `json:"sourceDamaged,omitempty"`
-}
-
-// HasAllOf reports whether the copy of a bucket is known to lack none of the selected objects.
-func (i Item) HasAllOf(selection task.ObjectSelection) bool {
-	if i.Unfinished || int64(len(i.Unread)) < i.Lacks {
-		return false
-	}
-	return !slices.ContainsFunc(selection.Ranges(), func(selected task.KeyRange) bool {
-		return slices.ContainsFunc(i.Unread, selected.Contains)
-	})
-}
-
-// Folder returns the item's folder within any run. It identifies the item.
-func (i Summary) Folder() string {
-	segment := func(name string) string {
-		if isPortable(name) {
-			return name
-		}
-		return hashOf([]byte(name))
-	}
-	return path.Join(kindFolders[i.Kind], segment(i.Source), segment(i.Name))
-}
-
-var kindFolders = map[task.Kind]string{task.Stream: "streams", task.Bucket: "buckets", task.Secrets: "secrets"}
-
-// Path returns the path of one of the item's files in a run.
-func (i Summary) Path(run, file string) string {
-	return path.Join(runsFolder, run, i.Folder()) + "/" + file
-}
-
-func hashOf(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
-
 // A Manifest describes a run. Its start marker has the same form.
 type Manifest struct {
 	Writer  string    `json:"writer,omitempty"`
@@ -140,6 +42,8 @@ type Manifest struct {
 	// Items repeats the records by Summary.Folder, which saves reading each. It includes those that were pruned since.
 	Items   map[string]*Summary `json:"items,omitempty"`
 	Missing []task.Item         `json:"missing,omitempty"`
+	// Unchanged has the repeats, also after they were pruned. Items has only the shared records that this run has written.
+	Unchanged References `json:"unchanged,omitempty"`
 }
 
 // A Run is one attempt of a backup.
@@ -151,24 +55,51 @@ type Run struct {
 	// Copies has the entries by Summary.Folder.
 	Copies map[string]*Copy
 	files  []string
+	// manifestSize is that of the stored file, and all has the catalog's runs by name.
+	manifestSize int64
+	all          map[string]*Run
+
+	// hasRepeats is true if unchangedFile exists. verdict names the latest note about the repeats, and passed is its
+	// content once loadPassed has read it.
+	hasRepeats bool
+	verdict    string
+	passed     passed
+	loading    sync.Mutex
 
 	// failed has the folders of Missing, once hasFailed has needed them.
 	failed      map[string]bool
 	indexFailed sync.Once
 }
 
-// A Copy is the catalog's entry for one item in one run.
+func (run *Run) file(name string) string { return path.Join(catalogFolder, run.Name, name) }
+
+// A Copy is the catalog's entry for one item in one run, or a repeat.
 type Copy struct {
 	// Summary is nil if the copy has no record, or a damaged one.
 	*Summary
-	// Committed is true if the record exists.
-	Committed   bool
-	run, folder string
+	// Committed is true if the record exists, and isShared if that is a shared one.
+	Committed, isShared bool
+	run, folder         string
 	// notes has the sorted names of the entry's other files.
 	notes []string
+	// shared and in are the record's entry and the run of a repeat.
+	shared *Copy
+	in     *Run
 }
 
-func (c *Copy) file(name string) string { return path.Join(catalogFolder, c.run, c.folder, name) }
+// entry returns the entry that has the copy's record and notes.
+func (c *Copy) entry() *Copy { return cmp.Or(c.shared, c) }
+
+func (c *Copy) file(name string) string {
+	return path.Join(catalogFolder, c.entry().run, c.folder, name)
+}
+
+func (c *Copy) recordPath() string {
+	if c.entry().isShared {
+		return c.file(sharedFile)
+	}
+	return c.file(recordFile)
+}
 
 // A Catalog has the runs, oldest first.
 type Catalog []*Run
@@ -192,28 +123,41 @@ func splitPath(name string) (run, folder, file string) {
 // Catalog reads the catalog. A damaged file affects only its own entry.
 func (r *Repository) Catalog(ctx context.Context) (Catalog, error) {
 	runs := map[string]*Run{}
-	err := r.walk(ctx, catalogFolder, func(name string, _ int64) {
+	err := r.walk(ctx, catalogFolder, func(name string, size int64) {
 		run, folder, file := splitPath(name)
 		if !task.IsRunName(run) { // Holdfast did not write this file
 			return
 		}
 		if runs[run] == nil {
-			runs[run] = &Run{Name: run, Copies: map[string]*Copy{}}
+			runs[run] = &Run{Name: run, Copies: map[string]*Copy{}, all: runs}
 		}
-		runs[run].add(folder, strings.Clone(file))
+		runs[run].add(folder, strings.Clone(file), size)
 	})
 	if err != nil {
 		return nil, err
 	}
 
 	var catalog Catalog
-	group, ctx := newGroup(ctx)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(s3client.Connections)
+	reading := semaphore.NewWeighted(manifestBytes)
 	for _, name := range slices.Sorted(maps.Keys(runs)) {
-		catalog = append(catalog, runs[name])
-		group.Go(func() error { return r.describe(ctx, runs[name]) })
+		run := runs[name]
+		catalog = append(catalog, run)
+		group.Go(func() error {
+			weight := min(cmp.Or(run.manifestSize, manifestBytes/Transfers), manifestBytes/Transfers)
+			if err := reading.Acquire(ctx, weight); err != nil {
+				return err
+			}
+			defer reading.Release(weight)
+			return r.describeCopies(ctx, run)
+		})
 	}
 	return catalog, group.Wait()
 }
+
+// manifestBytes bounds the size of the manifests that are read at a time. Transfers of them can have any size.
+const manifestBytes = 4 << 20
 
 // Holder returns the Kubernetes cluster that wrote the newest run with an intact manifest or start marker, or "".
 func (r *Repository) Holder(ctx context.Context) (string, error) {
@@ -264,28 +208,37 @@ func (r *Repository) Folders(ctx context.Context, below string, levels int) ([]s
 	return folders, nil
 }
 
-func (run *Run) add(folder, file string) {
+func (run *Run) add(folder, file string, size int64) {
 	if folder == "" {
 		run.files = append(run.files, file)
+		if file == manifestFile {
+			run.manifestSize = size
+		}
 		return
 	}
 	c := cmp.Or(run.Copies[folder], &Copy{run: run.Name, folder: folder})
 	run.Copies[folder] = c
-	if file == recordFile {
+	if file == recordFile || file == sharedFile {
 		c.Committed = true
+		c.isShared = file == sharedFile
 	} else if i, found := slices.BinarySearch(c.notes, file); !found {
 		c.notes = slices.Insert(c.notes, i, file)
 	}
 }
 
-// describe loads a run's manifest, or else its start marker, and the summaries of its committed copies.
+// describe loads a run's manifest, or else its start marker.
 func (r *Repository) describe(ctx context.Context, run *Run) error {
 	err := r.loadManifest(ctx, run)
 	run.Ended = err == nil
 	if failure.Reason(err) == task.Corrupt {
-		err = IgnoreDamage(r.load(ctx, path.Join(catalogFolder, run.Name, startedFile), &run.Manifest))
+		err = IgnoreDamage(r.load(ctx, run.file(startedFile), &run.Manifest))
 	}
-	if err != nil {
+	return err
+}
+
+// describeCopies is like describe, and also loads the summaries of the committed entries, and the repeats.
+func (r *Repository) describeCopies(ctx context.Context, run *Run) error {
+	if err := r.describe(ctx, run); err != nil {
 		return err
 	}
 
@@ -297,11 +250,11 @@ func (r *Repository) describe(ctx context.Context, run *Run) error {
 		if c.Summary != nil {
 			continue
 		}
-		if err := IgnoreDamage(r.load(ctx, c.file(recordFile), &c.Summary)); err != nil {
+		if err := IgnoreDamage(r.load(ctx, c.recordPath(), &c.Summary)); err != nil {
 			return err
 		}
 	}
-	return nil
+	return r.describeRepeats(ctx, run)
 }
 
 // loadManifest downloads a manifest only once, because it never changes. A prune reads the catalog three times.
@@ -310,7 +263,7 @@ func (r *Repository) loadManifest(ctx context.Context, run *Run) error {
 		run.Manifest, _ = known.(Manifest)
 		return nil
 	}
-	err := r.load(ctx, path.Join(catalogFolder, run.Name, manifestFile), &run.Manifest)
+	err := r.load(ctx, run.file(manifestFile), &run.Manifest)
 	if err == nil {
 		r.manifests.Store(run.Name, run.Manifest)
 	}
@@ -326,15 +279,6 @@ func IgnoreDamage(err error) error {
 	return err
 }
 
-// Record returns the record of an item's copy in item.Run, or task.RunNotFound.
-func (r *Repository) Record(ctx context.Context, item task.Item) (record Item, err error) {
-	err = r.load(ctx, path.Join(catalogFolder, item.Run, Summary{Item: item}.Folder(), recordFile), &record)
-	if errors.Is(err, errMissing) {
-		err = failure.New(task.RunNotFound, "run %s has no copy of it", item.Run)
-	}
-	return record, err
-}
-
 // Find returns the run with the name, or nil.
 func (catalog Catalog) Find(name string) *Run {
 	i, found := slices.BinarySearchFunc(catalog, name, func(run *Run, name string) int {
@@ -348,17 +292,73 @@ func (catalog Catalog) Find(name string) *Run {
 
 // Copy returns the run's copy of an item, or nil.
 func (run *Run) Copy(folder string) *Copy {
-	if c := run.Copies[folder]; c != nil && c.Summary != nil {
+	if c := run.Copies[folder]; c != nil && c.Summary != nil && !c.isShared {
 		return c
 	}
-	return nil
+	return run.repeat(run.sharedRecord(folder))
+}
+
+// folders yields the folder of each item that the run may have a copy of.
+func (run *Run) folders() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for folder := range run.Copies {
+			if run.Unchanged.find(folder) == "" && !yield(folder) {
+				return
+			}
+		}
+		for shared := range run.sharedRecords() {
+			if !yield(shared.folder) {
+				return
+			}
+		}
+	}
+}
+
+// All yields the run's copies in any order.
+func (run *Run) All() iter.Seq[*Copy] {
+	return func(yield func(*Copy) bool) {
+		for folder := range run.folders() {
+			if c := run.Copy(folder); c != nil && !yield(c) {
+				return
+			}
+		}
+	}
+}
+
+// Written returns the number of copies that the run had when it ended.
+func (run *Run) Written() int {
+	count := len(run.Unchanged)
+	for folder := range run.Items {
+		if run.Unchanged.find(folder) == "" {
+			count++
+		}
+	}
+	return count
+}
+
+// Lost returns the items whose copies the run had when it ended, and no longer has.
+func (run *Run) Lost() (lost []task.Item) {
+	for folder, item := range run.Items {
+		if run.Copy(folder) == nil {
+			lost = append(lost, item.Item)
+		}
+	}
+	for _, one := range run.Unchanged {
+		if folder := one.Value().folder; run.Items[folder] == nil && run.Copy(folder) == nil {
+			lost = append(lost, itemIn(folder))
+		}
+	}
+	return lost
 }
 
 // Latest returns the newest copy of each item, ordered by folder.
 func (catalog Catalog) Latest() []*Copy {
 	latest := map[string]*Copy{}
-	for _, run := range catalog {
-		for folder := range run.Copies {
+	for _, run := range slices.Backward(catalog) {
+		for folder := range run.folders() {
+			if latest[folder] != nil {
+				continue
+			}
 			if c := run.Copy(folder); c != nil {
 				latest[folder] = c
 			}
@@ -370,7 +370,8 @@ func (catalog Catalog) Latest() []*Copy {
 // Omits reports whether the run shows that an item no longer existed, or was not selected.
 func (run *Run) Omits(folder string) bool {
 	// A run that found no stream or bucket may have seen an empty server.
-	return run.Ended && run.hasData() && run.Items[folder] == nil && !run.hasFailed(folder)
+	hadCopy := run.Items[folder] != nil || run.Unchanged.find(folder) != ""
+	return run.Ended && run.hasData() && !hadCopy && !run.hasFailed(folder)
 }
 
 func (run *Run) hasData() bool {
@@ -379,7 +380,7 @@ func (run *Run) hasData() bool {
 			return true
 		}
 	}
-	return false
+	return len(run.Unchanged) > 0
 }
 
 // hasFailed reports whether the run lists an item, or all items of its source, as missing.
@@ -403,14 +404,14 @@ func (catalog Catalog) History(folder string) (history []retention.Copy) {
 		if c := run.Copy(folder); c != nil {
 			state.Verified = c.IsVerified()
 			state.Damaged = c.IsDamaged()
-			state.WasVerified = len(c.Notes(Verified)) > 0
+			state.WasVerified = c.wasVerified()
 			state.Partial = c.IsIncomplete() || c.HasGap || c.Unfinished
 			state.Unfinished = c.Unfinished
 			state.Suspected = c.Suspected
 			state.Weight = c.Weight
 			state.Gaps = c.Gaps
 			state.AllowsGaps = c.Kind == task.Stream && !c.DeniesGaps
-			state.Chain = c.Chain()
+			state.Chain = cmp.Or(c.Chain(), run.Name)
 			history = append(history, state)
 		} else if run.Omits(folder) {
 			state.Verified = true
@@ -419,61 +420,4 @@ func (catalog Catalog) History(folder string) (history []retention.Copy) {
 		}
 	}
 	return history
-}
-
-// A Note is the extension of a numbered file that adds to an entry.
-type Note string
-
-// The notes, and their contents.
-const (
-	// Stored lists objects that the backup has written, for the next attempt if this one ends without a record.
-	Stored Note = ".stored"
-	// Checked has the key up to which an unfinished verification has found all objects intact.
-	Checked Note = ".checked"
-	// Verified has a Rotation.
-	Verified Note = ".verified"
-	// Damaged has the sorted keys that the next run must copy again. None stands for the whole item.
-	Damaged Note = ".damaged"
-)
-
-// Notes returns the names of the entry's notes of some kinds, oldest first.
-func (c *Copy) Notes(kinds ...Note) []string {
-	return slices.DeleteFunc(slices.Clone(c.notes), func(name string) bool {
-		return !slices.Contains(kinds, Note(path.Ext(name)))
-	})
-}
-
-// IsVerified reports whether the copy has passed its latest verification.
-func (c *Copy) IsVerified() bool { return c.verdict() == Verified }
-
-// IsDamaged reports whether the copy has failed its latest verification.
-func (c *Copy) IsDamaged() bool { return c.verdict() == Damaged }
-
-func (c *Copy) verdict() Note {
-	latest := last(c.Notes(Verified, Damaged))
-	return Note(path.Ext(latest))
-}
-
-func last(names []string) string {
-	if len(names) == 0 {
-		return ""
-	}
-	return names[len(names)-1]
-}
-
-// AddNote adds a note to an entry.
-func (r *Repository) AddNote(ctx context.Context, c *Copy, kind Note, content any) error {
-	number, _, _ := strings.Cut(last(c.notes), ".")
-	previous, _ := strconv.Atoi(number) // or zero
-	c.notes = append(c.notes, fmt.Sprintf("%08d%s", previous+1, kind))
-	return r.publish(ctx, c.file(last(c.notes)), content)
-}
-
-// ReadNote reads the last of the named notes. If there is none or it is damaged, it leaves content unchanged, whose
-// zero value must be the safe assumption.
-func (r *Repository) ReadNote(ctx context.Context, c *Copy, content any, names ...string) error {
-	if len(names) == 0 {
-		return nil
-	}
-	return IgnoreDamage(r.load(ctx, c.file(last(names)), content))
 }

@@ -179,8 +179,8 @@ type envelope struct {
 	Content json.RawMessage `json:"content"`
 }
 
-// format is the version of the catalog's files. Format 2 is the same, without increments and lines. A program that
-// knows only that one must not prune a newer copy, because it would remove the pieces.
+// format is the version of the catalog's files. Format 2 is the same, without increments, lines and repeats. A program
+// that knows only that one must not prune a newer copy, because it would remove the pieces.
 const (
 	format       = 3
 	oldestFormat = 2
@@ -204,7 +204,7 @@ func (r *Repository) publish(ctx context.Context, name string, value any) error 
 	if _, err := r.PutBytes(ctx, partial, data); err != nil {
 		return err
 	}
-	if path.Base(name) == recordFile {
+	if slices.Contains([]string{recordFile, sharedFile, unchangedFile}, path.Base(name)) {
 		if err := r.sync(); err != nil {
 			return err
 		}

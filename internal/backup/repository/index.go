@@ -2,11 +2,14 @@ package repository
 
 import (
 	"bufio"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"math"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
@@ -24,20 +27,24 @@ func (i Item) ObjectPath(object task.Object) string {
 	return i.Path(object.Run, "objects/"+object.Key)
 }
 
+// indexPath returns the path of a bucket's index or file list.
+func (i Item) indexPath(file string) string { return i.Path(cmp.Or(i.StoredIn, i.Run), file) }
+
 // An IndexWriter collects a bucket's index, and its file list for stock rclone, in the scratch directory.
 type IndexWriter struct {
 	index, list *ScratchFile
 	compressor  *gzip.Writer
 	lines       *bufio.Writer
-	item        Item
 	draft       *Draft
+	// entries and bytes are the totals of the objects.
+	entries, bytes int64
 }
 
 // NewIndex starts the index of a bucket.
-func (d *Draft) NewIndex(item Item) (*IndexWriter, error) {
+func (d *Draft) NewIndex() (*IndexWriter, error) {
 	index, indexErr := d.TempFile()
 	list, listErr := d.TempFile()
-	w := &IndexWriter{index: index, list: list, lines: bufio.NewWriter(list), item: item, draft: d}
+	w := &IndexWriter{index: index, list: list, lines: bufio.NewWriter(list), draft: d}
 	if err := errors.Join(indexErr, listErr); err != nil {
 		w.Close()
 		return nil, err
@@ -48,26 +55,45 @@ func (d *Draft) NewIndex(item Item) (*IndexWriter, error) {
 
 // Add appends an object.
 func (w *IndexWriter) Add(object task.Object) error {
-	w.item.Entries++
-	w.item.Bytes += object.Size
+	w.entries++
+	w.bytes += object.Size
 	if !object.Hashed {
 		fmt.Fprintf(w.lines, "%s/%s\n", object.Run, object.Key) // Flush returns any error
 	}
 	return json.NewEncoder(w.compressor).Encode(object)
 }
 
-// Upload writes both files to the run, and returns the item with its totals.
-func (w *IndexWriter) Upload(ctx context.Context) (Item, error) {
+// Upload returns the item with its totals and files, and writes those to the run unless the copy can repeat an earlier
+// one. That depends on the whole item, so an item that is neither incomplete nor unfinished must not change afterwards.
+func (w *IndexWriter) Upload(ctx context.Context, item Item) (Item, error) {
 	indexErr := w.compressor.Close()
 	listErr := w.lines.Flush()
-	err := errors.Join(indexErr, listErr)
-	w.item.Files = map[string]task.Digest{}
-	for name, file := range map[string]*ScratchFile{indexFile: w.index, listFile: w.list} {
-		if err == nil {
-			w.item.Files[name], err = w.draft.PutFile(ctx, w.item.Path(w.draft.Run, name), file)
+	if err := errors.Join(indexErr, listErr); err != nil {
+		return item, err
+	}
+
+	item.Entries = w.entries
+	item.Bytes = w.bytes
+	item.Weight = w.entries
+	item.Files = map[string]task.Digest{}
+	files := map[string]*ScratchFile{indexFile: w.index, listFile: w.list}
+	for name, file := range files {
+		digester := NewDigester(io.NewSectionReader(file, 0, math.MaxInt64))
+		if _, err := io.Copy(io.Discard, digester); err != nil {
+			return item, err
+		}
+		item.Files[name] = digester.Digest()
+	}
+	if run := w.draft.sharedRun(item); run != "" && run != w.draft.Run {
+		return item, nil
+	}
+
+	for name, file := range files {
+		if _, err := w.draft.PutFile(ctx, item.Path(w.draft.Run, name), file); err != nil {
+			return item, err
 		}
 	}
-	return w.item, err
+	return item, nil
 }
 
 // Close removes the local files.
@@ -78,7 +104,7 @@ func (w *IndexWriter) Close() {
 
 // CheckList reads back the file list of a bucket, which only stock rclone uses.
 func (r *Repository) CheckList(ctx context.Context, item Item) error {
-	file, err := r.Fetch(ctx, item.Path(item.Run, listFile), item.Files[listFile])
+	file, err := r.Fetch(ctx, item.indexPath(listFile), item.Files[listFile])
 	if err != nil {
 		return err
 	}

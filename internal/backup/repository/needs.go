@@ -30,7 +30,7 @@ func (d *Draft) lineOf(folder string) string {
 
 // itemNeeds is the progress in finding the files that the copies of one item need.
 type itemNeeds struct {
-	// copies has the retained copies, oldest first. pruner.needed reflects those in isRead.
+	// copies has the entries with a record, oldest first. pruner.needed reflects those in isRead.
 	copies []*Copy
 	isRead map[*Copy]bool
 	// unread has the other copies that can need a file of run.
@@ -43,7 +43,7 @@ type itemNeeds struct {
 func (catalog Catalog) needsOf(folder string, pinned []string) *itemNeeds {
 	needs := &itemNeeds{isRead: map[*Copy]bool{}}
 	for _, run := range pinned {
-		if c := catalog.entry(run, folder); c == nil || !c.Committed { // a restore has read the record just in time
+		if !catalog.hasRecord(run, folder) { // a restore has read the record just in time
 			needs.isUnknown = true
 		}
 	}
@@ -99,7 +99,7 @@ func (p pruner) isNeeded(ctx context.Context, needs *itemNeeds, name string) (bo
 		if err := p.eachFile(ctx, c, func(name string) { p.needed.add(maphash.String(p.seed, name)) }); err != nil {
 			needs.isUnknown = true
 			return true, fmt.Errorf("%w. No data of %s is pruned until that copy expires, you repair it, or you discard "+
-				"it by deleting %s", err, folder, p.stored(c.file(recordFile)))
+				"it by deleting %s", err, folder, p.stored(c.recordPath()))
 		}
 	}
 	return true, nil
@@ -116,7 +116,7 @@ func (r *Repository) eachFile(ctx context.Context, c *Copy, visit func(name stri
 	}
 
 	var record Item
-	if err := r.load(ctx, c.file(recordFile), &record); err != nil {
+	if err := r.load(ctx, c.recordPath(), &record); err != nil {
 		return err
 	}
 	if record.Kind == task.Stream {

@@ -30,7 +30,7 @@ func (r *Repository) Select(
 	ctx context.Context, item Item, selection task.ObjectSelection, after string,
 ) iter.Seq2[task.Object, error] {
 	return func(yield func(task.Object, error) bool) {
-		file, err := r.Fetch(ctx, item.Path(item.Run, indexFile), item.Files[indexFile])
+		file, err := r.Fetch(ctx, item.indexPath(indexFile), item.Files[indexFile])
 		if err != nil {
 			yield(task.Object{}, err)
 			return

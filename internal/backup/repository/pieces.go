@@ -47,31 +47,22 @@ func (i Item) Archive() Piece {
 // Chain returns the run in which a stream's copy was last read in full. Copies of different chains share no file.
 func (i Summary) Chain() string { return cmp.Or(i.FullCopyIn, i.StoredIn) }
 
-// maxSharingCopies is the number of copies at which a stream needs a second chain, because the damage of one file would
-// destroy them all.
-const maxSharingCopies = 3
-
-// HasOneChain reports whether a stream has several copies, and all belong to one chain that has had at least
-// maxSharingCopies copies.
-func (d *Draft) HasOneChain(item Item) bool {
-	var copies []*Copy
+// NeedsSecondChain reports whether the damage of one file could destroy all copies of a stream if the new one continued
+// base. Another chain counts only if a prune would keep its copy as the spare for base.
+func (d *Draft) NeedsSecondChain(base *Copy) bool {
+	hasOthers := false
 	for _, run := range slices.Backward(d.earlier) {
-		c := run.Copy(item.Folder())
-		if c == nil || c.IsDamaged() {
+		c := run.Copy(base.folder)
+		if c == nil || c.IsDamaged() || c.Run == base.Run {
 			continue
 		}
-		if len(copies) > 0 && c.Chain() != copies[0].Chain() {
+		isWorse := (base.IsVerified() && !c.IsVerified()) || (c.Unfinished && !base.Unfinished)
+		if c.Chain() != base.Chain() && !isWorse {
 			return false
 		}
-		copies = append(copies, c)
+		hasOthers = true
 	}
-	if len(copies) <= 1 {
-		return false
-	}
-
-	oldest := copies[len(copies)-1]
-	wasPruned := oldest.Run != oldest.Chain()
-	return len(copies) >= maxSharingCopies || wasPruned
+	return hasOthers || !d.keepsOne
 }
 
 // NeedsFilesOf reports whether a stream's copy needs a file that a run has stored.

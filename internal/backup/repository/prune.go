@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
-	"maps"
 	"path"
 	"slices"
 	"strconv"
@@ -16,7 +15,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/holdfast-dev/holdfast/internal/backup/retention"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
@@ -110,14 +108,9 @@ func (r *Repository) Prune(ctx context.Context, t task.Task, now time.Time, resu
 		return err
 	}
 
-	for _, latest := range catalog.Latest() {
-		if err := p.expire(ctx, catalog, latest, pinned[latest.folder]); err != nil {
-			return err
-		}
+	if err := p.expire(ctx, catalog, pinned); err != nil {
+		return err
 	}
-
-	slices.Sort(result.Removed)
-	result.Removed = slices.Compact(result.Removed)
 	for i, run := range catalog {
 		if err := p.tidy(ctx, run, catalog[i+1:]); err != nil {
 			return err
@@ -128,42 +121,6 @@ func (r *Repository) Prune(ctx context.Context, t task.Task, now time.Time, resu
 	}
 	storedRuns := slices.DeleteFunc(stored, func(name string) bool { return !task.IsRunName(name) })
 	return p.collect(ctx, catalog, storedRuns)
-}
-
-// expire removes the expired records of one item.
-func (p pruner) expire(ctx context.Context, catalog Catalog, latest *Copy, pinned []string) error {
-	history := catalog.History(latest.folder)
-	policy := p.task.Retention
-	item := latest.Item
-	for i := range history {
-		item.Run = history[i].Run
-		history[i].Pinned = slices.Contains(pinned, item.Run)
-		history[i].Released = policy.Releases(policy.LossToken(item))
-	}
-
-	expired, held := retention.Expired(history, policy, p.now)
-	for _, run := range expired {
-		c := catalog.Find(run).Copy(latest.folder)
-		removed, err := p.removeUnlocked(ctx, c.file(recordFile))
-		switch {
-		case err != nil:
-			return err
-		case removed:
-			slog.Info("Removed an expired copy", "item", item, "run", run)
-			c.Committed = false
-			p.result.Removed = append(p.result.Removed, run)
-		default:
-			held[run] = retention.Locked
-		}
-	}
-
-	for _, run := range slices.Sorted(maps.Keys(held)) {
-		item := catalog.Find(run).Copy(latest.folder).Item
-		item.Problem = held[run]
-		item.Settings = nil
-		p.result.Held = append(p.result.Held, item)
-	}
-	return nil
 }
 
 // mayRun reports whether the run's backup may still be running. The backups of one schedule do not overlap.
@@ -177,7 +134,7 @@ func (p pruner) tidy(ctx context.Context, run *Run, later Catalog) error {
 	if p.mayRun(run) {
 		return nil
 	}
-	isEmpty := len(later) > 0
+	isEmpty := len(later) > 0 && !run.hasRepeats
 	isLeftOver := map[string]bool{}
 	for _, c := range run.Copies {
 		notes := c.notes
@@ -197,13 +154,13 @@ func (p pruner) tidy(ctx context.Context, run *Run, later Catalog) error {
 		return nil
 	}
 	if isEmpty { // without the manifest, the marker would make the run look unfinished
-		if _, err := p.removeUnlocked(ctx, path.Join(catalogFolder, run.Name, startedFile)); err != nil {
+		if _, err := p.removeUnlocked(ctx, run.file(startedFile)); err != nil {
 			return err
 		}
 	}
 
 	for _, name := range run.files {
-		isLeftOver[path.Join(catalogFolder, run.Name, name)] = isEmpty
+		isLeftOver[run.file(name)] = isEmpty
 	}
 	return p.sweep(ctx, catalogFolder+"/"+run.Name, func(name string) bool { return !isLeftOver[name] })
 }
@@ -272,6 +229,16 @@ func (run *Run) hasAllCopies() bool {
 		}
 	}
 	return true
+}
+
+// hasRecord reports whether a run has a copy of an item, even one with a damaged record.
+func (catalog Catalog) hasRecord(name, folder string) bool {
+	run := catalog.Find(name)
+	if run == nil {
+		return false
+	}
+	c := run.Copies[folder]
+	return (c != nil && c.Committed) || run.sharedRecord(folder) != nil
 }
 
 func (catalog Catalog) entry(name, folder string) *Copy {

@@ -2,7 +2,7 @@
 // docs/reference/backup-format.md describes the layout.
 //
 // A copy of a stream or bucket exists once its record in the catalog does. A backup writes the record last, and a prune
-// removes it first. No file is ever rewritten, and only a prune needs to delete.
+// removes it first. Unchanged copies share records. No file is ever rewritten, and only a prune needs to delete.
 //
 // S3 services have no common locks. Concurrent operations instead each write first and then look for the other, so
 // that at least one of them notices:
@@ -56,8 +56,8 @@ type Repository struct {
 	room        room
 	transferred atomic.Int64
 	visited     atomic.Int64
-	// manifests has each Manifest that was read, by the name of its run.
-	manifests sync.Map
+	// manifests has each Manifest that was read, by the name of its run. repeats has the content of each unchangedFile.
+	manifests, repeats sync.Map
 }
 
 // Open connects to a destination and checks the encryption key against what it contains. It writes nothing there.

@@ -9,15 +9,19 @@ import (
 // A Rotation divides the files of an item into shares by their names, and has the time in Unix microseconds at which
 // each share was last read back.
 type Rotation struct {
-	Shares [100]int64 `json:"shares"`
+	Shares [shareCount]int64 `json:"shares"`
 	// Oldest is a time since which every file of the copy has been read.
 	Oldest time.Time `json:"oldest"`
 
 	now int64
 }
 
-// neverRead is the time of a share that no verification has read.
-const neverRead = 0
+const (
+	// shareCount makes a share one percent.
+	shareCount = 100
+	// neverRead is the time of a share that no verification has read.
+	neverRead = 0
+)
 
 // Advance makes the shares due that have waited longest, and any that was never read.
 func (r *Rotation) Advance(percent int, now time.Time) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
@@ -18,8 +19,12 @@ type Draft struct {
 	// Run is the name of the new run.
 	Run string
 
-	manifest Manifest
-	earlier  Catalog
+	// committing guards the manifest's lists.
+	committing sync.Mutex
+	manifest   Manifest
+	earlier    Catalog
+	// keepsOne is true if retention keeps a single copy, which no other can stand in for.
+	keepsOne bool
 	// lock is that of the start marker. The bucket locks every later file at least as long.
 	lock lock
 }
@@ -39,7 +44,7 @@ func (r *Repository) Begin(ctx context.Context, t task.Task, planned []task.Item
 
 	now := time.Now().UTC()
 	marker := path.Join(catalogFolder, t.Run, startedFile)
-	d := &Draft{Repository: r, Run: t.Run, manifest: Manifest{
+	d := &Draft{Repository: r, Run: t.Run, keepsOne: t.Retention.KeepsOne(), manifest: Manifest{
 		Writer: t.Writer, Started: now, Deadline: cmp.Or(t.Expires, now.Add(pinLifetime)), Items: map[string]*Summary{},
 		Cluster: cmp.Or(t.Clusters...), // the first is the Job's own
 	}}
@@ -79,7 +84,7 @@ func (d *Draft) Earlier(item Item) (base *Copy, unfinished []*Copy) {
 // Base returns the record of a copy from which to inherit. It is zero if there is no copy, or no intact record.
 func (d *Draft) Base(ctx context.Context, c *Copy) (record Item, err error) {
 	if c != nil {
-		err = IgnoreDamage(d.load(ctx, c.file(recordFile), &record))
+		err = IgnoreDamage(d.load(ctx, c.recordPath(), &record))
 	}
 	return record, err
 }
@@ -87,7 +92,8 @@ func (d *Draft) Base(ctx context.Context, c *Copy) (record Item, err error) {
 // Entry returns the item's new entry in the catalog.
 func (d *Draft) Entry(item Item) *Copy { return &Copy{run: d.Run, folder: item.Folder()} }
 
-// Commit completes the copy of one item. It refuses that of a server that was rebuilt and awaits its restore.
+// Commit completes the copy of one item, unless that is a repeat, which End completes. It refuses the copy of a server
+// that was rebuilt and awaits its restore.
 func (d *Draft) Commit(ctx context.Context, item Item) error {
 	base, _ := d.Earlier(item)
 	isUnused := item.Entries+item.Lacks == 0 && item.LastSequence == 0
@@ -96,21 +102,52 @@ func (d *Draft) Commit(ctx context.Context, item Item) error {
 		return failure.New(task.NotRestored, "it is empty, but an earlier schedule has backed up %d entries in run %s",
 			base.Entries, base.Run)
 	}
+
+	folder := item.Folder()
+	sharedRun := d.sharedRun(item)
+	item.Content = contentOf(item)
 	item.Finished = time.Now().UTC()
-	item.Line = d.lineOf(item.Folder())
-	return d.publish(ctx, d.Entry(item).file(recordFile), item)
+	item.Line = d.lineOf(folder)
+	var err error
+	switch sharedRun {
+	case "":
+		err = d.publish(ctx, d.Entry(item).file(recordFile), item)
+	case d.Run:
+		item.StoredIn = cmp.Or(item.StoredIn, d.Run)
+		err = d.publish(ctx, d.Entry(item).file(sharedFile), item)
+	default:
+		err = d.lockShared(ctx, item, sharedRun)
+	}
+	if err == nil {
+		d.addToManifest(item.Summary, sharedRun)
+	}
+	return err
 }
 
-// End records what the run has and what it lacks.
-func (d *Draft) End(ctx context.Context, committed []Summary, missing []task.Item) error {
-	for _, item := range committed {
-		item.Line = d.lineOf(item.Folder())
+// addToManifest lists a copy. sharedRun is empty unless the copy is a repeat.
+func (d *Draft) addToManifest(item Summary, sharedRun string) {
+	d.committing.Lock()
+	defer d.committing.Unlock()
+	if sharedRun == "" || sharedRun == d.Run {
+		item.Settings = nil
 		d.manifest.Items[item.Folder()] = &item
+	}
+	if sharedRun != "" {
+		d.manifest.Unchanged.add(reference{run: sharedRun, folder: item.Folder()})
+	}
+}
+
+// End completes the repeats, and records what the run has and what it lacks.
+func (d *Draft) End(ctx context.Context, missing []task.Item) error {
+	var repeatErr error
+	if len(d.manifest.Unchanged) > 0 {
+		repeats := Manifest{Started: d.manifest.Started, Deadline: d.manifest.Deadline, Unchanged: d.manifest.Unchanged}
+		repeatErr = d.publish(ctx, path.Join(catalogFolder, d.Run, unchangedFile), repeats)
 	}
 	d.manifest.Missing = missing
 	publishErr := d.publish(ctx, path.Join(catalogFolder, d.Run, manifestFile), d.manifest)
 	syncErr := d.sync()
-	return cmp.Or(publishErr, syncErr)
+	return cmp.Or(repeatErr, publishErr, syncErr)
 }
 
 // Discard removes what the run has written of an item that it has not committed.

@@ -36,7 +36,7 @@ type Copy struct {
 	// AllowsGaps means that clients can delete messages. A later gap is then no evidence of damage, although it is the
 	// only trace of a damaged block that a server has dropped while it started.
 	AllowsGaps bool
-	// Chain is the same for the copies of a stream that can share a file. It is empty for other items.
+	// Chain is the same for the copies that can share a file without which none of them can be restored. It can be empty.
 	Chain string
 	// Pinned is true while a restore reads the copy. Released is true if the user has given up its hold.
 	Pinned, Released bool

@@ -89,8 +89,8 @@ func (s *capture) continueBase(ctx context.Context) error {
 	switch {
 	case s.base.StoredIn == "" || s.entry.IsDamaged() || s.base.IsIncomplete() || isLegacy(s.base):
 		return fullCopyError("there is no complete copy to continue")
-	case s.draft.HasOneChain(s.blank):
-		return fullCopyError("all copies share a file")
+	case s.draft.NeedsSecondChain(s.entry):
+		return fullCopyError("all copies would share a file")
 	case task.RunDay(s.draft.Run).Sub(task.RunDay(s.base.Chain())) >= lifetime:
 		return fullCopyError("the periodic check is due")
 	case isUnchanged:

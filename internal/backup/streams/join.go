@@ -19,7 +19,7 @@ import (
 )
 
 // openPieces is the number of pieces that are requested at a time, which hides the distance to the destination.
-const openPieces = 4
+const openPieces = 16
 
 // A chain reads an incremental copy as one archive.
 type chain struct {

@@ -261,6 +261,8 @@ type Run struct {
 	Items   int   `json:"items,omitempty"`
 	Entries int64 `json:"entries,omitempty"`
 	Bytes   int64 `json:"bytes,omitempty"`
+	// Unchanged is the number of items that have no files of their own.
+	Unchanged int `json:"unchanged,omitempty"`
 }
 
 // reportPrefix tells reports from other lines, because a Pod's log also has standard error.

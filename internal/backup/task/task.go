@@ -97,8 +97,9 @@ type Task struct {
 	// Wanted has the object selections of a restore. Inspect fails unless they match the chosen copies.
 	Wanted []Wanted `json:"wanted,omitempty"`
 	// SamplePercent, from 1 to 100, is the share of the inherited files that Verify reads back.
-	SamplePercent int       `json:"samplePercent,omitempty"`
-	Retention     Retention `json:"retention,omitzero"`
+	SamplePercent int `json:"samplePercent,omitempty"`
+	// Retention has the rules of a Prune. They also tell a Backup whether its copies need to be independent.
+	Retention Retention `json:"retention,omitzero"`
 
 	// RestoreID is the same in every attempt of one restore. A stream that an earlier attempt restored is no conflict.
 	RestoreID string `json:"restoreID,omitempty"`
@@ -268,38 +269,6 @@ func RunDay(name string) time.Time {
 	date, _, _ := strings.Cut(name, "T")
 	day, _ := time.Parse("20060102", date)
 	return day
-}
-
-// Retention keeps a copy if any rule that is set keeps it. Without a rule, nothing is ever deleted.
-type Retention struct {
-	// KeepLast is a number of verified copies of each item.
-	KeepLast int           `json:"keepLast,omitempty"`
-	KeepFor  time.Duration `json:"keepFor,omitempty"`
-	// KeepDailyFor keeps the last verified copy of each day, in UTC.
-	KeepDailyFor time.Duration `json:"keepDailyFor,omitempty"`
-	// Writer is the UID of the schedule that has these rules.
-	Writer string `json:"writer,omitempty"`
-	// AdoptUntil is the name of the newest run of another writer that the user has put under these rules.
-	AdoptUntil string `json:"adoptUntil,omitempty"`
-	// Released has the comma-separated tokens of the held copies that the user has given up.
-	Released string `json:"released,omitempty"`
-}
-
-// KeepsAll reports whether no rule is set.
-func (r Retention) KeepsAll() bool { return r.KeepLast <= 0 && r.KeepFor <= 0 && r.KeepDailyFor <= 0 }
-
-// Covers reports whether the rules apply to a run. A restored copy of a schedule in another Kubernetes cluster cannot
-// be told from a recreated schedule, so only the user can give one the runs of another.
-func (r Retention) Covers(run, writer string) bool { return writer == r.Writer || run <= r.AdoptUntil }
-
-// LossToken names one copy, for this schedule object only.
-func (r Retention) LossToken(item Item) string {
-	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Appendf(nil, "%s %s %s", r.Writer, item.Run, item)))
-}
-
-// Releases reports whether the user has given up the copy with the token.
-func (r Retention) Releases(token string) bool {
-	return token != "" && slices.Contains(strings.Split(r.Released, ","), token)
 }
 
 // maxDecoded bounds the memory that a Secret or a log can occupy. Their namespace's users can write both.

@@ -76,6 +76,16 @@ func Released(held []v1alpha1.HeldCopy, policy task.Retention) (lost loss.Loss) 
 	return lost
 }
 
+// Discarded returns the streams and buckets whose copies a change of the policy discards.
+func Discarded(before, after task.Retention) (lost loss.Loss) {
+	for _, discard := range after.Discards() {
+		if !slices.Contains(before.Discards(), discard) {
+			lost = append(lost, loss.Unknown("folder", discard.Folder, "backup"))
+		}
+	}
+	return lost
+}
+
 // isTighter reports whether the rules in after can prune a run that those in before keep.
 func isTighter(before, after task.Retention) bool {
 	if after.KeepsAll() {

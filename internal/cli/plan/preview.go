@@ -154,6 +154,8 @@ func previewSchedule(
 	steps.Discard("the change lets the next backup prune more runs", expiring)
 	released := backups.Released(live.Status.Held, jobs.Retention(object))
 	steps.Discard("the next backup prunes the released copies", released)
+	discarded := backups.Discarded(jobs.Retention(&live), jobs.Retention(object))
+	steps.Discard("the next backup prunes all copies of what no longer exists", discarded)
 	return steps, nil
 }
 

@@ -136,7 +136,12 @@ type schedule struct {
 	task.Destination
 	nats   []task.NATS
 	garage []task.Garage
+	// retention is what a backup is told about the rules.
+	retention task.Retention
 }
+
+// onlyNewest is the retention with which a stream needs no second chain, so that its second run is an increment.
+var onlyNewest = task.Retention{KeepLast: 1}
 
 func directory(tb testing.TB, password string) task.Destination {
 	tb.Helper()
@@ -151,6 +156,7 @@ func (s schedule) task(operation task.Operation, run int) task.Task {
 	if operation == task.Backup {
 		t.NATS = s.nats
 		t.Garage = s.garage
+		t.Retention = s.retention
 	}
 	return t
 }

@@ -60,6 +60,7 @@ func BenchmarkBackupIncrement(b *testing.B) {
 	relayed := source.metered(b, &read)
 	s := schedule{Destination: g.bucket("backups").asDestination(""), nats: relayed.asSource()}
 	s.expectVerifiedBackup(b, 1)
+	s.expectVerifiedBackup(b, 2) // which begins the second chain
 	source.growHalfRandom(messages / 100)
 
 	out := b.TempDir() + "/BIG"
@@ -70,14 +71,15 @@ func BenchmarkBackupIncrement(b *testing.B) {
 	theirRead := float64(read.Swap(0))
 	theirSize := float64(must.Get(os.Stat(filepath.Join(out, "stream.arc.s2"))).Size())
 	ours, requests, uploaded := g.atADistance(func() {
-		expectSuccess(b, s.task(task.Backup, 2))
-		expectSuccess(b, s.sample(2, defaultSample))
+		expectSuccess(b, s.task(task.Backup, 3))
+		expectSuccess(b, s.sample(3, defaultSample))
 	})
 
-	expectEqual(b, "increments", s.increments(), []string{"BIG@2"})
+	expectEqual(b, "increments", s.increments(), []string{"BIG@3"})
 	b.ReportMetric(uploaded/theirSize, "stored/stock")
 	b.ReportMetric(float64(read.Load())/theirRead, "read/stock")
 	b.ReportMetric(ours/theirs, "time/stock")
+	b.ReportMetric(theirs, "stock-s")
 	b.ReportMetric(requests, "requests")
 }
 
@@ -91,9 +93,9 @@ func BenchmarkRestoreIncrements(b *testing.B) {
 	half := scaled(1 << 19)
 	source.growHalfRandom(half)
 	s := schedule{Destination: g.bucket("backups").asDestination(""), nats: source.asSource()}
-	const lastRun = 4 + increments // the fourth run begins the second chain
+	const lastRun = 2 + increments // the second run begins the second chain
 	for run := 1; run <= lastRun; run++ {
-		if run > 4 {
+		if run > 2 {
 			source.growHalfRandom(half / increments)
 		}
 		expectSuccess(b, s.task(task.Backup, run))
@@ -106,6 +108,7 @@ func BenchmarkRestoreIncrements(b *testing.B) {
 	full, _, _ := g.atADistance(func() { expectSuccess(b, s.restoreStreams(nextMonth, accounts[2], "BIG")) })
 
 	b.ReportMetric(joined/full, "time/full")
+	b.ReportMetric(full, "full-s")
 	b.ReportMetric(requests, "requests")
 }
 
@@ -133,15 +136,16 @@ func BenchmarkRestoreUnreplicated(b *testing.B) {
 
 			expectEqual(b, "messages", target.info("BIG").State.Msgs, source.info("BIG").State.Msgs)
 			b.ReportMetric(ours/theirs, "time/stock")
+			b.ReportMetric(theirs, "stock-s")
 		})
 	}
 }
 
 // BenchmarkLongHistory compares a run of 100 unchanged streams and 100 unchanged buckets after 1,000 retained runs with
-// the second run. A run is a backup, its verification and a prune.
+// the second run, and with the first that writes no file for them. A run is a backup, its verification and a prune.
 func BenchmarkLongHistory(b *testing.B) {
 	const items = 100
-	const steadyRun = 5 // the fourth begins each stream's second chain
+	const steadyRun = firstRunWithoutFiles
 	g := startGarage(b)
 	source := startNATSWith(b, "", 1, flushing)[0]
 	destination := g.bucket("backups")
@@ -153,13 +157,14 @@ func BenchmarkLongHistory(b *testing.B) {
 		data.Endpoint = g.S3 // only the destination is distant
 		s.garage = append(s.garage, data.asSource()...)
 	}
-	retained := max(scaled(1000), steadyRun)
+	retained := max(scaled(1000), steadyRun+1)
 	peak := 0.0
 	run := func(number int) func() {
 		return func() {
 			for _, t := range []task.Task{
 				s.task(task.Backup, number), s.sample(number, defaultSample), s.pruneAfter(number, retained),
 			} {
+				t.Clusters = []string{"home"}
 				peak = max(peak, peakMiB(b, t))
 			}
 		}
@@ -167,18 +172,24 @@ func BenchmarkLongHistory(b *testing.B) {
 
 	s.expectVerifiedBackup(b, 1)
 	second, secondRequests, _ := g.atADistance(run(2))
-	for number := 3; number <= steadyRun; number++ {
-		s.expectVerifiedBackup(b, number)
+	for number := 3; number < steadyRun; number++ {
+		run(number)()
 	}
+	steady, _, _ := g.atADistance(run(steadyRun))
+	run(steadyRun + 1)()
 	repeatRun(b, destination, steadyRun, retained)
+	repeatRun(b, destination, steadyRun+1, retained)
 	last, lastRequests, _ := g.atADistance(run(retained + 1))
 
 	b.ReportMetric(last/second, "time/second")
-	b.ReportMetric(lastRequests/secondRequests, "requests/second")
+	b.ReportMetric(last/steady, "time/steady")
+	b.ReportMetric(last, "last-s")
+	b.ReportMetric(secondRequests, "second-requests")
+	b.ReportMetric(lastRequests, "last-requests")
 	b.ReportMetric(peak, "MiB")
 }
 
-// repeatRun copies the files of a run without changes to each later run, up to the last.
+// repeatRun copies the files of a run without changes to every second later run, up to the last.
 func repeatRun(b *testing.B, destination *bucket, run, last int) {
 	b.Helper()
 	var group errgroup.Group
@@ -190,7 +201,7 @@ func repeatRun(b *testing.B, destination *bucket, run, last int) {
 		original := string(destination.get(key))
 		var sealed struct{ Content json.RawMessage }
 		isSealed := json.Unmarshal([]byte(original), &sealed) == nil && sealed.Content != nil
-		for next := run + 1; next <= last; next++ {
+		for next := run + 2; next <= last; next += 2 {
 			rename := strings.NewReplacer(runName(run), runName(next)).Replace
 			content := original
 			if isSealed {

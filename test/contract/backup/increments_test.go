@@ -94,7 +94,8 @@ func TestStreamBackupCostsWhatHasChanged(t *testing.T) {
 	var read atomic.Int64
 	s := schedule{Destination: directory(t, ""), nats: source.metered(t, &read).asSource()}
 	s.expectVerifiedBackup(t, 1)
-	const fewBytes = 20_000 // of 2 MB
+	s.expectVerifiedBackup(t, 2) // which begins the second chain
+	const fewBytes = 20_000      // of 2 MB
 	expectCheap := func(run int) {
 		t.Helper()
 		read.Store(0)
@@ -105,10 +106,9 @@ func TestStreamBackupCostsWhatHasChanged(t *testing.T) {
 	}
 
 	source.grow("BIG", 1)
-	expectCheap(2)
 	expectCheap(3)
-	expectEqual(t, "bytes stored for an unchanged stream", s.storedBytes(3), 0)
-	s.expectVerifiedBackup(t, 4) // which begins the second chain
+	expectCheap(4)
+	expectEqual(t, "bytes stored for an unchanged stream", s.storedBytes(4), 0)
 	must.Do(must.Get(consumer.Next()).DoubleAck(t.Context()))
 	expectCheap(5)
 	must.Do(stream.DeleteMsg(t.Context(), 1000))
@@ -137,13 +137,13 @@ func TestOneDamagedPieceLeavesACopyAndEndsItsChain(t *testing.T) {
 		s.expectVerifiedBackup(t, run)
 		expectSuccess(t, s.pruneAfter(run, 2))
 	}
-	expectEqual(t, "runs", s.runs(t), []string{runName(3), runName(6), runName(7)})
+	expectEqual(t, "runs", s.runs(t), []string{runName(1), runName(6), runName(7)})
 
 	damage(t, s, 5, "streams/app/BIG/increment.arc.s2", flip)
 	expectFailure(t, s.restoreStreams(7, accounts[1], "BIG"), task.Corrupt, "")
 	expectFailure(t, s.task(task.Verify, 6), task.Corrupt, "")
-	expectEqual(t, "runs", s.runs(t), []string{runName(3), runName(6) + "?", runName(7) + "?"})
-	expectSuccess(t, s.restoreStreams(3, accounts[1], "BIG"))
+	expectEqual(t, "runs", s.runs(t), []string{runName(1), runName(6) + "?", runName(7) + "?"})
+	expectSuccess(t, s.restoreStreams(1, accounts[1], "BIG"))
 
 	s.expectVerifiedBackup(t, 8)
 	expectSuccess(t, s.restoreStreams(8, accounts[2], "BIG"))
@@ -156,7 +156,7 @@ func TestSubjectThatIsNotTextIsKept(t *testing.T) {
 	source := accounts[0]
 	source.fill(jetstream.StreamConfig{Name: "BIG", Subjects: []string{"BIG", "BIG.*"}}, 0)
 	source.grow("BIG", 200)
-	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	s := schedule{Destination: directory(t, ""), nats: source.asSource(), retention: onlyNewest}
 	s.expectVerifiedBackup(t, 1)
 	const subject = "BIG.\xff"
 	source.add(subject, 1)
@@ -189,7 +189,7 @@ func TestStreamThatReusesSequencesIsCopiedInFull(t *testing.T) {
 	earlier := t.TempDir()
 	restart(func() { must.Do(os.CopyFS(earlier, os.DirFS(messages))) })
 	source.grow("BIG", 5)
-	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	s := schedule{Destination: directory(t, ""), nats: source.asSource(), retention: onlyNewest}
 	s.expectVerifiedBackup(t, 1)
 
 	restart(func() {
@@ -221,7 +221,7 @@ func TestIncrementUnderWritesKeepsEveryKey(t *testing.T) {
 		source := accounts[0]
 		const keys = 1000
 		kv := source.fillKeys(jetstream.KeyValueConfig{History: revisions}, keys, 1000)
-		s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+		s := schedule{Destination: directory(t, ""), nats: source.asSource(), retention: onlyNewest}
 		s.expectVerifiedBackup(t, 1)
 		write := func(count int) {
 			source.publish(count, func(i int) (string, []byte) { return fmt.Sprint("$KV.busy.", i), random(1000) })
@@ -272,7 +272,7 @@ func TestPiecesAreJoinedWithoutACluster(t *testing.T) {
 	stream := source.fill(jetstream.StreamConfig{Name: "BIG"}, 0)
 	must.Get(stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: "worker"}))
 	source.grow("BIG", 200)
-	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	s := schedule{Destination: directory(t, ""), nats: source.asSource(), retention: onlyNewest}
 	for run := 1; run <= 3; run++ {
 		source.grow("BIG", 3)
 		must.Do(stream.DeleteMsg(t.Context(), uint64(100+run)))
@@ -305,7 +305,7 @@ func TestUnreplicatedStreamIsRestoredThroughASpareReplica(t *testing.T) {
 	stream := source.fill(jetstream.StreamConfig{Name: "BIG", Replicas: 3}, 0)
 	source.publish(6000, func(int) (string, []byte) { return "BIG", random(100) })
 	consumer := must.Get(stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: "worker"}))
-	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	s := schedule{Destination: directory(t, ""), nats: source.asSource(), retention: onlyNewest}
 	expectSuccess(t, s.task(task.Backup, 1))
 	source.grow("BIG", 5)
 	must.Do(must.Get(consumer.Next()).DoubleAck(t.Context()))

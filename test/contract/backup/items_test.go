@@ -240,6 +240,7 @@ func TestTrafficFollowsTheChange(t *testing.T) {
 	fillOrders(a, 1)
 
 	s := schedule{Destination: g.bucket("backups").asDestination(""), garage: source.asSource(), nats: a.asSource()}
+	s.retention = onlyNewest
 	transfers := func(run, percent int) (files []string) {
 		g.traffic("backups", func(r *http.Request) {
 			if strings.Contains(r.URL.Path, "/objects/") || strings.HasSuffix(r.URL.Path, ".s2") {
@@ -275,6 +276,7 @@ func TestDamagedArchiveIsNeitherInheritedNorChosen(t *testing.T) {
 	a := startNATS(t, "", 1)[0]
 	fillOrders(a, 1)
 	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	s.retention = onlyNewest
 	s.expectVerifiedBackup(t, 1)
 
 	damage(t, s, 1, "streams/app/ORDERS/stream.arc.s2", truncate)

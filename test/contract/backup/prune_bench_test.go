@@ -24,16 +24,16 @@ func generateRun(b *testing.B, s schedule, run, objects int) repository.Item {
 	repo := must.Get(repository.Open(ctx, s.Destination, b.TempDir()))
 	draft := must.Get(repo.Begin(ctx, s.task(task.Backup, run), nil))
 	name := task.Item{Kind: task.Bucket, Source: "main", Name: "source", Run: runName(run)}
-	index := must.Get(draft.NewIndex(repository.Item{Summary: repository.Summary{Item: name}}))
+	index := must.Get(draft.NewIndex())
 	defer index.Close()
 	for i := range objects {
 		must.Do(index.Add(generatedObject(i)))
 	}
 
-	item := must.Get(index.Upload(ctx))
+	item := must.Get(index.Upload(ctx, repository.Item{Summary: repository.Summary{Item: name}}))
 	must.Do(draft.Commit(ctx, item))
 	must.Do(draft.AddNote(ctx, draft.Entry(item), repository.Verified, repository.Rotation{}))
-	must.Do(draft.End(ctx, []repository.Summary{item.Summary}, nil))
+	must.Do(draft.End(ctx, nil))
 	return item
 }
 

@@ -5,11 +5,13 @@ package backup
 import (
 	"archive/zip"
 	"encoding/json"
+	"fmt"
 	"os"
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/test/support/must"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // releasedRun is what stock clients read from the sources when a run of the released backup was taken.
@@ -18,21 +20,35 @@ type releasedRun struct {
 	Messages map[string][]string
 }
 
-// releasedBackup returns a copy of the encrypted backup that commit 0e08e278 wrote, and the contents of its two runs.
-// Users have such backups, so never write the files in testdata/released again.
-func releasedBackup(t *testing.T) (s schedule, runs []releasedRun) {
+// withReleasedBackups runs a test with a copy of the encrypted backup that each released commit wrote, and with the
+// contents of its two runs. Users have such backups, so never write the files in testdata/released again.
+func withReleasedBackups(t *testing.T, test func(t *testing.T, s schedule, runs []releasedRun)) {
 	t.Helper()
-	s.Destination = directory(t, "secret")
-	archive := must.Get(zip.OpenReader("testdata/released/destination.zip")) // its paths are too long for a checkout
-	defer archive.Close()
-	must.Do(os.CopyFS(s.Directory, archive))
-	must.Do(json.Unmarshal(must.Get(os.ReadFile("testdata/released/contents.json")), &runs))
-	return s, runs
+	for _, commit := range []string{"14195a074", "0e08e278"} {
+		t.Run(commit, func(t *testing.T) {
+			if commit != "14195a074" {
+				tier.Exhaustive(t)
+			}
+			t.Parallel()
+			folder := "testdata/released/" + commit
+			s := schedule{Destination: directory(t, "secret")}
+			archive := must.Get(zip.OpenReader(folder + "/destination.zip")) // its paths are too long for a checkout
+			defer archive.Close()
+			must.Do(os.CopyFS(s.Directory, archive))
+			var runs []releasedRun
+			must.Do(json.Unmarshal(must.Get(os.ReadFile(folder+"/contents.json")), &runs))
+			test(t, s, runs)
+		})
+	}
 }
 
 func TestReleasedBackupIsRestoredAndContinued(t *testing.T) {
 	t.Parallel()
-	s, runs := releasedBackup(t)
+	withReleasedBackups(t, expectBackupIsRestoredAndContinued)
+}
+
+func expectBackupIsRestoredAndContinued(t *testing.T, s schedule, runs []releasedRun) {
+	t.Helper()
 	g := startGarage(t)
 	accounts := startNATS(t, "", 1)
 	buckets := []*bucket{g.bucket("first"), g.bucket("source")}
@@ -51,14 +67,25 @@ func TestReleasedBackupIsRestoredAndContinued(t *testing.T) {
 
 	s.garage = buckets[1].asSource()
 	s.expectVerifiedBackup(t, 3)
-	third := g.bucket("third")
-	expectSuccess(t, s.restoreBucket(3, third))
-	expectEqual(t, "objects of a new run", third.contents(), runs[1].Objects)
+	for i := range 2 { // the oldest run that remains is a released one, and then the new one
+		prune := s.keepLast(2 - i)
+		prune.Retention.AdoptUntil = runName(2)
+		expectSuccess(t, prune)
+
+		target := g.bucket(fmt.Sprint("pruned-", i))
+		expectFailure(t, s.restoreBucket(1+i, target), task.RunNotFound, "")
+		expectSuccess(t, s.restoreBucket(2+i, target))
+		expectEqual(t, "objects after a prune", target.contents(), runs[1].Objects)
+	}
 }
 
 func TestReleasedBackupIsPrunedBesideIncrements(t *testing.T) {
 	t.Parallel()
-	s, runs := releasedBackup(t)
+	withReleasedBackups(t, expectBackupIsPrunedBesideIncrements)
+}
+
+func expectBackupIsPrunedBesideIncrements(t *testing.T, s schedule, runs []releasedRun) {
+	t.Helper()
 	accounts := startNATS(t, "", 1)
 	source := accounts[0]
 	expectSuccess(t, s.restoreStreams(2, source, "ORDERS", "KV_config"))
@@ -90,7 +117,11 @@ func TestReleasedBackupIsPrunedBesideIncrements(t *testing.T) {
 
 func TestReleasedBackupIsRestoredAsOfATime(t *testing.T) {
 	t.Parallel()
-	s, runs := releasedBackup(t)
+	withReleasedBackups(t, expectBackupIsRestoredAsOfATime)
+}
+
+func expectBackupIsRestoredAsOfATime(t *testing.T, s schedule, runs []releasedRun) {
+	t.Helper()
 	target := startNATS(t, "", 1)[0]
 	inspect := s.task(task.Inspect, 0)
 	inspect.Moment = expectSuccess(t, inspect).Runs[1].Started

@@ -65,7 +65,7 @@ func generateSparseRun(b *testing.B, s schedule, objects int) (keys []string) {
 	draft := must.Get(repo.Begin(ctx, s.task(task.Backup, 1), nil))
 	name := task.Item{Kind: task.Bucket, Source: "main", Name: "source", Run: runName(1)}
 	item := repository.Item{Summary: repository.Summary{Item: name}}
-	index := must.Get(draft.NewIndex(item))
+	index := must.Get(draft.NewIndex())
 	defer index.Close()
 
 	for i := 1; i <= objects; i++ {
@@ -83,9 +83,9 @@ func generateSparseRun(b *testing.B, s schedule, objects int) (keys []string) {
 		must.Do(index.Add(object))
 	}
 
-	item = must.Get(index.Upload(ctx))
+	item = must.Get(index.Upload(ctx, item))
 	must.Do(draft.Commit(ctx, item))
 	must.Do(draft.AddNote(ctx, draft.Entry(item), repository.Verified, repository.Rotation{}))
-	must.Do(draft.End(ctx, []repository.Summary{item.Summary}, nil))
+	must.Do(draft.End(ctx, nil))
 	return keys
 }

@@ -27,9 +27,9 @@ func TestIdleStreamKeepsTwoArchives(t *testing.T) {
 	expectEqual(t, "archives",
 		len(must.Get(filepath.Glob(filepath.Join(s.Directory, s.Path, "runs/*/streams/app/ORDERS/*.s2")))), 2)
 
-	damage(t, s, 4, "streams/app/ORDERS/stream.arc.s2", flip)
+	damage(t, s, 2, "streams/app/ORDERS/stream.arc.s2", flip)
 	expectFailure(t, s.restoreStreams(5, accounts[1], "ORDERS"), task.Corrupt, "SHA-256")
-	expectSuccess(t, s.restoreStreams(3, accounts[1], "ORDERS"))
+	expectSuccess(t, s.restoreStreams(1, accounts[1], "ORDERS"))
 }
 
 func TestDamagedFileAffectsEveryCopyThatHasIt(t *testing.T) {

@@ -87,7 +87,7 @@ func TestStockToolsRestore(t *testing.T) {
 		if password != "" {
 			backups = startSeaweedFS(t).lockedBucket("backups")
 		}
-		s := schedule{Destination: backups.asDestination(password), garage: source.asSource()}
+		s := schedule{Destination: backups.asDestination(password), garage: source.asSource(), retention: onlyNewest}
 		for _, key := range []string{"changed", "deleted", "#kept", " a folder/é [1]* ", "two//slashes"} {
 			source.put(key, "one")
 		}
@@ -136,5 +136,16 @@ func TestStockToolsRestore(t *testing.T) {
 		}
 		expectEqual(t, "objects", got,
 			map[string]string{"changed": "two", "#kept": "one", " a folder/é [1]* ": "one", "hashed": "one"})
+
+		s.nats = accounts[0].asSource()
+		s.nats[0].Select.Include = []string{"BIG"}
+		const unchangedRun = 3 + firstRunWithoutFiles
+		for run := 4; run <= unchangedRun; run++ {
+			s.expectVerifiedBackup(t, run)
+		}
+		must.Do(accounts[1+i].DeleteStream(t.Context(), "BIG"))
+		shell(t, script, append(env, "STREAM=app/BIG", "RUN="+runName(unchangedRun))...)
+		expectEqual(t, "the unchanged stream", accounts[1+i].messages("BIG"), accounts[0].messages("BIG"))
+		expectEqual(t, "an object of the unchanged bucket", string(target.get("changed")), "three")
 	}
 }

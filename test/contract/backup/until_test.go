@@ -48,7 +48,7 @@ func TestStreamsAreRestoredAsOfATime(t *testing.T) {
 	source.grow("LOG", 200)
 	source.grow("LIMITED", 200)
 	must.Get(log.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: "worker"}))
-	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	s := schedule{Destination: directory(t, ""), nats: source.asSource(), retention: onlyNewest}
 	s.expectVerifiedBackup(t, 1)
 
 	source.grow("LOG", 5)
@@ -156,7 +156,7 @@ func TestEntriesAreFoundAndRestored(t *testing.T) {
 	accounts := startNATS(t, "", 1)
 	source := accounts[0]
 	kv := source.fillKeys(jetstream.KeyValueConfig{History: 1}, 100, 1000)
-	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	s := schedule{Destination: directory(t, ""), nats: source.asSource(), retention: onlyNewest}
 	s.expectVerifiedBackup(t, 1)
 	want := source.values("busy")
 	must.Do(kv.Delete(ctx, "1"))

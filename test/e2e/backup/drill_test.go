@@ -84,6 +84,7 @@ func TestRecoveryFromTotalLoss(t *testing.T) {
 	value(formerKey.List(t.Context(), d.garage))(d)
 	d.fill(users)
 	d.backUp("messaging")
+	d.backUp("messaging") // which begins each stream's second chain
 	d.advance(users)
 	d.backUp("messaging") // the recovery joins these increments to the full copies
 	d.backUp("storage")

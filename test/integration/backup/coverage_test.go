@@ -85,7 +85,6 @@ func TestRunsAtAPreviousDestinationDoNotCount(t *testing.T) {
 	f.Expect(f.schedule().Previous).To(gomega.BeZero())
 }
 
-// The steps are those of "Delete the backups of the data" in docs/how-to/teams.md.
 func TestReleasedCopiesOfADeletedBucketLeaveTheDestination(t *testing.T) {
 	tier.Exhaustive(t)
 	f := startWithBuckets(t, "kept", "former")
@@ -104,6 +103,27 @@ func TestReleasedCopiesOfADeletedBucketLeaveTheDestination(t *testing.T) {
 	expect("backup nightly", 0)
 
 	files := strings.Join(must.Return(f.vault.List(ctx, f.garage))(f), " ")
+	f.Expect(files).To(gomega.ContainSubstring("/kept/"))
+	f.Expect(files).NotTo(gomega.ContainSubstring("/former/"))
+}
+
+// The steps are those of "Delete the backups of the data" in docs/how-to/teams.md.
+func TestDiscardedCopiesOfADeletedBucketLeaveTheDestination(t *testing.T) {
+	tier.Exhaustive(t)
+	f := startWithBuckets(t, "kept", "former")
+	f.runController(f.controllerUser(), nil)
+	expect := f.plugin()
+	f.patch(f.home, schedule, "nightly", `{"spec": {"retention": {"keepLast": 7, "keepDays": 30}}}`)
+	expect("backup nightly", 0)
+	f.Must(f.bucket("former").Delete(t.Context(), f.garage, "a"))
+	f.garageCLI("bucket", "delete", "--yes", "former")
+	f.Eventually(f.schedule).Should(gomega.HaveField("Runs", gomega.HaveLen(1)))
+
+	f.patch(f.home, schedule, "nightly", `{"metadata": {"annotations": {%q: "buckets/demo/former@%s"}}}`,
+		v1alpha1.AnnotationAcceptCopyLoss, f.schedule().Runs[0].Name)
+	expect("backup nightly", 0)
+
+	files := strings.Join(must.Return(f.vault.List(t.Context(), f.garage))(f), " ")
 	f.Expect(files).To(gomega.ContainSubstring("/kept/"))
 	f.Expect(files).NotTo(gomega.ContainSubstring("/former/"))
 }
