@@ -314,7 +314,7 @@ func TestPruneDuringOtherOperations(t *testing.T) {
 	expectEqual(t, "runs pruned during a backup", pruned.Removed, []string{runName(1)})
 
 	// Another cluster completes a run and prunes the copy from which this backup has inherited.
-	g.at(http.MethodPut, "copy.json", func() {
+	g.at(http.MethodPut, "shared.json", func() {
 		source.put("replaced", "again")
 		attempt(t, s.task(task.Backup, 5))
 		attempt(t, s.task(task.Verify, 5))

@@ -222,7 +222,11 @@ func TestSelectionThatMatchesNothingNamesAnEarlierRun(t *testing.T) {
 
 func TestObjectsOfTheReleasedBackupAreFoundAndRestored(t *testing.T) {
 	t.Parallel()
-	s, runs := releasedBackup(t)
+	withReleasedBackups(t, expectObjectsAreFoundAndRestored)
+}
+
+func expectObjectsAreFoundAndRestored(t *testing.T, s schedule, runs []releasedRun) {
+	t.Helper()
 	live := startGarage(t).bucket("source")
 	expectSuccess(t, s.restoreBucket(2, live))
 
