@@ -167,6 +167,7 @@ func expectLockedBackups(t *testing.T, service *garage) {
 	source.put("large", string(random(9<<20)))
 
 	s := schedule{Destination: backups.asDestination(""), nats: accounts[0].asSource(), garage: source.asSource()}
+	s.retention = onlyNewest
 	s.expectVerifiedBackup(t, 1)
 
 	s.ObjectLock = true
