@@ -158,7 +158,9 @@ var goals = map[string]float64{
 }
 
 // unitGoals apply to every benchmark that reports the unit. requests/usual compares a size with a tenth of it.
-var unitGoals = map[string]float64{"requests/usual": 12}
+var unitGoals = map[string]float64{
+	"requests/usual": 12, "time/garage": 0.15, "time/fastest": 1.25, "p99/calm": 3, "failed-requests": 0,
+}
 
 // onKubelets matches the names of the benchmarks in test/e2e, which start a local Kubernetes cluster.
 var onKubelets = regexp.MustCompile(`^(Kubelets|Large)/`)
