@@ -76,7 +76,7 @@ type StorageDrain struct {
 	// +listMapKey=nodeId
 	// +kubebuilder:validation:MaxItems=256
 	Checks []DrainRepair `json:"checks,omitempty"`
-	// paced lists the nodes whose resync-tranquility is set to 0 until the drain ends, because their resync lagged.
+	// paced has values that the operator moves to the annotation tuned-workers. It adds none.
 	// +optional
 	// +listType=map
 	// +listMapKey=nodeId
@@ -205,7 +205,7 @@ type DrainListing struct {
 	LastFailure string `json:"lastFailure,omitempty"`
 }
 
-// PacedNode is a node whose resync-tranquility the drain has set to 0.
+// PacedNode is a node whose resync-tranquility is 0 for a drain.
 type PacedNode struct {
 	// nodeId is the Garage node ID.
 	// +required

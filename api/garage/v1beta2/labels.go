@@ -61,8 +61,8 @@ const (
 	// AnnotationDeclaredMetadata records on a PVC which of its labels and annotations come from the spec, so that the
 	// operator can remove them again.
 	AnnotationDeclaredMetadata = "garage.rajsingh.info/declared-metadata"
-	// AnnotationTunedWorkers records on a GarageNode the worker variables that spec.workers or a recovery has set, so
-	// that the operator can reset them.
+	// AnnotationTunedWorkers records on a GarageNode the worker variables that the operator has set, and the values to
+	// which they return.
 	AnnotationTunedWorkers = "garage.rajsingh.info/tuned-workers"
 	// AnnotationDiskSettings records on a PVC the settings with which Garage wrote the node's disks, and the parts of
 	// the status that must survive a recreation. A Kubernetes Node has it with a suffix for each GarageCluster whose

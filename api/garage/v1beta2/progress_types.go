@@ -34,7 +34,11 @@ type Progress struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	RemainingRows int64 `json:"remainingRows,omitempty"`
-	// estimatedEnd is when the blocks are done at the measured rate.
+	// blocksPerMinute is the measured rate.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	BlocksPerMinute int64 `json:"blocksPerMinute,omitempty"`
+	// estimatedEnd is when the blocks are done at that rate.
 	// +optional
 	EstimatedEnd *metav1.Time `json:"estimatedEnd,omitempty"`
 }

@@ -173,17 +173,17 @@ type SecuritySpec struct {
 }
 
 // WorkersSpec tunes Garage's background workers. Removing a field restores Garage's default. A field that
-// was never set leaves each node's value unchanged.
+// was never set leaves each node's value unchanged, except while blocks move.
 // +kubebuilder:validation:MinProperties=1
 type WorkersSpec struct {
 	// resyncWorkerCount is the number of resync workers per node, from 1 to 8. They fetch missing blocks and hand off
-	// blocks that belong on other nodes. Garage's default is 1. Mutable.
+	// blocks that belong on other nodes. Defaults to 8 while blocks move, and otherwise to 1. Mutable.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=8
 	ResyncWorkerCount int32 `json:"resyncWorkerCount,omitempty"`
 	// resyncTranquility is how long a resync worker pauses after each block, as a multiple of the time spent on it.
-	// Garage's default is 2. Mutable.
+	// Defaults to 0 while blocks move, and otherwise to 2. Mutable.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=1000

@@ -127,6 +127,9 @@ func describeProgress(p v1beta2.Progress, now time.Time) string {
 	if p.EstimatedEnd != nil && p.EstimatedEnd.After(now) {
 		outlook = "done at about " + p.EstimatedEnd.In(now.Location()).Format("Jan 2 15:04 MST")
 	}
+	if p.BlocksPerMinute > 0 {
+		outlook = fmt.Sprintf("%d per minute; %s", p.BlocksPerMinute, outlook)
+	}
 	return view.Bar(int(p.DoneBlocks), int(p.DoneBlocks+p.RemainingBlocks)) + " blocks; " + outlook
 }
 

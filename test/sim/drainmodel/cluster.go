@@ -20,8 +20,7 @@ const (
 	// rpcTimeout is the rpc_timeout of every process, in seconds.
 	rpcTimeout = 300
 	// merkleInterval is the time in seconds between Merkle tree updates.
-	merkleInterval     = 20
-	defaultTranquility = 2
+	merkleInterval = 20
 	// antiEntropyInterval is the time in seconds between full table syncs.
 	antiEntropyInterval = 600
 )
@@ -68,9 +67,6 @@ type node struct {
 	skips       bool // skip dead nodes during the next layout change
 	silentUntil int  // when the Admin API responds again
 	missWakeup  bool // the resync worker will miss one wake-up
-	tranquility uint64
-	late        bool // a delayed request unthrottled the node after the drain could undo it
-	restored    bool // the tranquility has been restored at least once
 
 	layoutView
 	disk
@@ -118,8 +114,7 @@ func NewCluster(factor, storage int, gateway bool, source int) *Cluster {
 		}
 		w.nodes = append(w.nodes, &node{
 			number: i, id: adminapi.NodeID(strings.Repeat(fmt.Sprintf("%02x", i+1), 32)), up: true,
-			tranquility: defaultTranquility,
-			layoutView:  layoutView{known: 1}, process: process{workers: []worker{{id: 1, name: resyncName}}, next: 2},
+			layoutView: layoutView{known: 1}, process: process{workers: []worker{{id: 1, name: resyncName}}, next: 2},
 		})
 	}
 

@@ -270,12 +270,6 @@ func (c *controller) act(a drain.Action, journal *drain.Journal, live Record, ba
 			n.launch(a.Repair)
 			return nil
 		})
-	case drain.SetTranquility:
-		n := c.Cluster.byID(a.Node)
-		return c.callNode(n, "pace", func() error {
-			c.setTranquility(n, a.Tranquility)
-			return nil
-		})
 	case drain.Scan:
 		return c.callNode(c.Cluster.source(), "list", func() error {
 			c.Cluster.startScan(a.Token)
@@ -292,18 +286,6 @@ func (c *controller) act(a drain.Action, journal *drain.Journal, live Record, ba
 	case drain.Abandon: // the model never deletes a GarageNode without a proof
 	}
 	return nil
-}
-
-// setTranquility sets a node's tranquility. It marks a request that arrives after the value was restored or dropped
-// from the journal, because the drain cannot undo such a request.
-func (c *controller) setTranquility(n *node, tranquility uint64) {
-	journal := c.Cluster.Record.newest().Journal
-	known := journal != nil &&
-		slices.Contains(journal.Unthrottled, drain.UnthrottledNode{Node: n.id, Previous: defaultTranquility})
-	n.tranquility = tranquility
-	n.late = tranquility == 0 && (n.restored || !known)
-	n.restored = n.restored || tranquility > 0
-	c.TranquilityChanges++
 }
 
 // callNode applies an effect to a node, or fails if the node is down.

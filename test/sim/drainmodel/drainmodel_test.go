@@ -97,7 +97,6 @@ func (c counts) expectCoverage(t *testing.T) {
 	for _, kind := range fates {
 		least["fate: "+string(kind)] = 100
 	}
-	least[paced] = 10
 
 	for _, what := range []string{leaders, stalling, late, stale, named(Users, "cancel the drain").Name} {
 		least[what] = 100

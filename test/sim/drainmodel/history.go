@@ -15,9 +15,9 @@ import (
 type History struct {
 	fault.Controllers
 	Cluster *Cluster
-	// Completed counts the proofs and TranquilityChanges the requests that set a node's tranquility.
-	Completed, TranquilityChanges int
-	Destroyed                     bool
+	// Completed counts the proofs.
+	Completed int
+	Destroyed bool
 
 	decide Decide
 	last   drain.Plan

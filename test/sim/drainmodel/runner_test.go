@@ -53,9 +53,8 @@ type runner struct {
 
 // Kinds of violation.
 const (
-	unsafe      = "an acknowledged write is lost"
-	stuck       = "the drain does not terminate"
-	notRestored = "a setting was not restored"
+	unsafe = "an acknowledged write is lost"
+	stuck  = "the drain does not terminate"
 )
 
 func (h *runner) tracef(format string, args ...any) {
@@ -73,7 +72,6 @@ const (
 	histories = "histories"
 	destroyed = "histories in which the source is destroyed"
 	completed = "proofs"
-	paced     = "tranquility changes"
 	leaders   = "second leaders"
 	stalling  = "leaders that stall"
 	late      = "late calls"
@@ -114,7 +112,6 @@ func (p scenario) execute(ctx context.Context, sc script, seen counts) {
 		h.count(destroyed)
 	}
 	h.counts[completed] += h.Completed
-	h.counts[paced] += h.TranquilityChanges
 }
 
 const (
@@ -286,7 +283,6 @@ func (h *runner) settle(ctx context.Context) {
 	if !h.finished() && !h.mayBlock() {
 		h.abort(stuck, errors.New(h.describe()))
 	}
-	h.expectTranquilityRestored()
 
 	h.Cluster.Advance(1800)
 	bad := h.Cluster.missing(false)
@@ -296,14 +292,6 @@ func (h *runner) settle(ctx context.Context) {
 	bad = slices.DeleteFunc(bad, func(o int) bool { return h.Cluster.objects[o].damaged })
 	if len(bad) > 0 && (h.Destroyed || !h.Cluster.Restored) {
 		h.abort(unsafe, fmt.Errorf("half an hour after the end objects %v cannot be read", bad))
-	}
-}
-
-func (h *runner) expectTranquilityRestored() {
-	for _, n := range h.Cluster.nodes {
-		if h.finished() && !n.gone && !n.late && n.tranquility != defaultTranquility {
-			h.abort(notRestored, fmt.Errorf("node %d has tranquility %d, want %d", n.number, n.tranquility, defaultTranquility))
-		}
 	}
 }
 

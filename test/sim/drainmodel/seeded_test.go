@@ -21,9 +21,7 @@ func TestSearchFindsInjectedBugs(t *testing.T) {
 		"one member's state is used for all": newScenario(oneForAll, blocks, "power failure", "miss a resync wake-up"),
 		"unreachable member counts as healthy": newScenario(assumeHealthy, blocks, "power failure",
 			"silence the Admin API"),
-		"lost role is restored immediately":      earlyRestore(),
-		"unthrottled nodes are forgotten":        newScenario(forgetUnthrottled, blocks, "stall the resync"),
-		"unknown tranquility counts as restored": newScenario(assumeRestored, blocks, "stall the resync"),
+		"lost role is restored immediately": earlyRestore(),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -57,33 +55,6 @@ func restoreImmediately(w drain.Input, now time.Time) drain.Plan {
 		Hash: layout.Hash(back),
 	}
 	return plan
-}
-
-func forgetUnthrottled(w drain.Input, now time.Time) drain.Plan {
-	if w.Journal != nil {
-		journal := *w.Journal
-		journal.Unthrottled = nil
-		w.Journal = &journal
-	}
-	return drain.Decide(w, now)
-}
-
-func assumeRestored(w drain.Input, now time.Time) drain.Plan {
-	if w.Journal != nil {
-		journal := *w.Journal
-		journal.Unthrottled = slices.DeleteFunc(slices.Clone(journal.Unthrottled), func(paced drain.UnthrottledNode) bool {
-			i := slices.IndexFunc(w.Members, func(m drain.Member) bool { return m.ID == paced.Node })
-			if i < 0 {
-				return false
-			}
-			reported, answers := w.Members[i].State.Get()
-			_, known := reported.Tranquility.Get()
-			return answers && !known
-		})
-
-		w.Journal = &journal
-	}
-	return drain.Decide(w, now)
 }
 
 // oneForAll uses the first destination's state for every destination.

@@ -35,7 +35,7 @@ func (w *Cluster) query(n *node) (response, error) {
 		Info:   adminapi.NodeInfo{Version: fact.Known(adminapi.Version{Major: 2, Minor: 3}), DBEngine: "LMDB"},
 		Layout: w.layoutOf(n), History: w.historyOf(n), Status: w.statusOf(n),
 		Statistics: adminapi.NodeStatistics{Tables: fact.Known(w.tablesOf(n)), Blocks: fact.Known(n.blockCounts())},
-		Workers:    n.workerList(), Tranquility: w.tranquilityOf(n),
+		Workers:    n.workerList(),
 	}
 
 	if w.Inexact {
@@ -47,14 +47,6 @@ func (w *Cluster) query(n *node) (response, error) {
 		}
 	}
 	return response{reported, w.healthOf(n)}, nil
-}
-
-// tranquilityOf models a separate request, which sometimes fails while the others succeed.
-func (w *Cluster) tranquilityOf(n *node) fact.Fact[uint64] {
-	if uint32(w.Clock+n.number)*2654435761>>29 == 0 { // one in eight, hashed to avoid aligning with the poll interval
-		return fact.Unknown[uint64](errSilent.Error())
-	}
-	return fact.Known(n.tranquility)
 }
 
 func (w *Cluster) layoutOf(n *node) adminapi.Layout {

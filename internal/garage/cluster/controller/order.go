@@ -187,6 +187,7 @@ func (r *reconciliation) handleSteps() []stepFunc {
 		r.connectExternalNodes,
 		r.runCommands,
 		r.changeLayout,
+		r.tuneWorkers,
 	}
 }
 

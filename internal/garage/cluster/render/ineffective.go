@@ -38,7 +38,7 @@ func IneffectiveSettings(cluster *v1beta2.GarageCluster, hasStatefulNodes bool, 
 
 	if cluster.IsHandle() {
 		s.flag("a management handle runs no Pods", "image", "imageRepository", "imagePullPolicy", "imagePullSecrets",
-			"serviceAccountName", "hostUsers", "zoneFrom", "blocks", "security", "logging", "workers", "network.service",
+			"serviceAccountName", "hostUsers", "zoneFrom", "blocks", "security", "logging", "network.service",
 			"network.bootstrapPeers", "admin.traceSink", "connectTo.rpcSecretRef", "s3Api.publicEndpoint",
 			"s3Api.publicEndpointPathStyle")
 		return s.warnings

@@ -69,9 +69,9 @@ func TestWarnsAboutClusterSettingsWithoutEffect(t *testing.T) {
 		},
 		{spec: "connectTo: {}, imagePullPolicy: IfNotPresent, s3Api: {region: a}", hasNodes: false, want: ""},
 		{
-			spec:     "connectTo: {}, image: a, workers: {resyncWorkerCount: 2}",
+			spec:     "connectTo: {}, image: a, logging: {level: warn}",
 			hasNodes: false,
-			want:     "spec.image, spec.workers have",
+			want:     "spec.image, spec.logging have",
 		},
 		{
 			spec:     "storage: {rpcPublicAddr: 'a:1'}, network: {rpcPublicAddr: 'b:1'}",

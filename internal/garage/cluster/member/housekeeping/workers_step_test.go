@@ -8,9 +8,7 @@ import (
 	recorders "k8s.io/client-go/tools/events"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 )
 
@@ -30,29 +28,5 @@ func TestOneEventPerChangedNode(t *testing.T) {
 	}
 	if want := []string{"Changed x from 0 to 1, y from 3 to 4", "Changed x from 2 to 1"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-func TestRecoveryRaisesTheWorkerCountUnlessTheSpecHasOne(t *testing.T) {
-	for name, tc := range map[string]struct {
-		phase v1beta2.RecoveryPhase
-		spec  int32
-		want  string
-	}{
-		"recovering":  {phase: v1beta2.RecoveryResyncing, want: rebuildWorkers},
-		"in the spec": {phase: v1beta2.RecoveryResyncing, spec: 2, want: "2"},
-		"recovered":   {phase: v1beta2.RecoveryCompleted, want: "1"},
-	} {
-		cluster := &v1beta2.GarageCluster{}
-		cluster.Spec.Workers.ResyncWorkerCount = tc.spec
-		cluster.Status.LostNodes = []v1beta2.LostNode{{GarageNodeName: "lost", Step: tc.phase}}
-		node := observe.Node{GarageNode: &v1beta1.GarageNode{}}
-		node.GarageNode.Annotations = map[string]string{v1beta2.AnnotationTunedWorkers: resyncWorkerCount}
-
-		desired := desiredOn(t.Context(), step.Env{}, observe.Snapshot{Cluster: cluster}, node)
-
-		if got := withResets(desired, cluster, node)[resyncWorkerCount]; got != tc.want {
-			t.Errorf("%s: got %q workers, want %q", name, got, tc.want)
-		}
 	}
 }

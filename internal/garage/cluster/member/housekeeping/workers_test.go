@@ -54,10 +54,6 @@ func TestDecide(t *testing.T) {
 				Unknown: []string{"rest of a is not known: no such thing"},
 			},
 		},
-		"drain in progress": {
-			world: workerInput{Wanted: wanted, Members: []workerValues{{Name: "a", Has: has("1", "0")}}, Draining: "b"},
-			want:  workerPlan{},
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(c.want, decideWorkers(c.world)); diff != "" {

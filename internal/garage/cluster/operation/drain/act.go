@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -22,7 +21,6 @@ import (
 type API interface {
 	layout.API
 	LaunchRepairOperation(ctx context.Context, repair adminapi.Repair) (adminapi.NodeID, error)
-	SetWorkerVariable(ctx context.Context, name, value string) (adminapi.NodeID, error)
 }
 
 // An Actor executes the actions that Decide plans.
@@ -77,8 +75,8 @@ func (a *Actor) take(ctx context.Context, nodes observe.Nodes, plan Plan) error 
 	switch action.Kind {
 	case Remove, RestoreRole, Withdraw:
 		return a.writeLayout(ctx, nodes, action)
-	case Launch, SetTranquility:
-		return a.callNode(ctx, nodes, action)
+	case Launch:
+		return a.launch(ctx, nodes, action)
 	case Scan:
 		return a.startScan(ctx, nodes, plan.Journal.Name, action.Token)
 	case Complete, Abandon: // they change only the journal
@@ -106,20 +104,14 @@ func (a *Actor) writeLayout(ctx context.Context, nodes observe.Nodes, action Act
 	}, a.Witnesses...)
 }
 
-// callNode executes a Launch or SetTranquility action and verifies that the intended node handled it.
-func (a *Actor) callNode(ctx context.Context, nodes observe.Nodes, action Action) error {
+// launch starts a repair and verifies that the intended node handled it.
+func (a *Actor) launch(ctx context.Context, nodes observe.Nodes, action Action) error {
 	api, err := a.ClientFor(ctx, nodes, action.Node)
 	if err != nil {
 		return err
 	}
 
-	var answered adminapi.NodeID
-	if action.Kind == SetTranquility {
-		answered, err = api.SetWorkerVariable(ctx, adminapi.ResyncTranquility, strconv.FormatUint(action.Tranquility, 10))
-	} else {
-		answered, err = api.LaunchRepairOperation(ctx, action.Repair)
-	}
-
+	answered, err := api.LaunchRepairOperation(ctx, action.Repair)
 	if err == nil && answered != action.Node {
 		return fmt.Errorf("drain action %s was meant for node %.16s, but node %.16s responded", action.Kind,
 			action.Node, answered)

@@ -27,11 +27,6 @@ func (m *fakeAPI) LaunchRepairOperation(context.Context, adminapi.Repair) (admin
 	return m.as, nil
 }
 
-func (m *fakeAPI) SetWorkerVariable(_ context.Context, name, value string) (adminapi.NodeID, error) {
-	m.called = append(m.called, name+"="+value)
-	return m.as, nil
-}
-
 func (m *fakeAPI) GetClusterLayout(context.Context) (adminapi.Layout, error) { return m.at, nil }
 
 func (m *fakeAPI) UpdateClusterLayout(_ context.Context, change adminapi.LayoutChange) (adminapi.Layout, error) {
@@ -120,37 +115,6 @@ func TestActDecidesAgain(t *testing.T) {
 		if failed := err != nil; failed != c.fails {
 			t.Errorf("%s: err = %v, want an error: %t", name, err, c.fails)
 		}
-	}
-}
-
-func TestActSetsTranquility(t *testing.T) {
-	d := laggingDrain(t)
-	d.expect(unthrottleAfter, PhaseCopyingBlocks, SetTranquility, GateCopied)
-
-	m := &fakeAPI{as: id(0)}
-	_, done, err := d.act(m, unchanged)
-	if !done {
-		t.Error("done = false, want true")
-	}
-	if err != nil {
-		t.Fatalf("d.act() error = %v, want nil", err)
-	}
-	if !slices.Equal(m.called, []string{"resync-tranquility=0"}) {
-		t.Errorf("m.called = %q, want %q", m.called, []string{"resync-tranquility=0"})
-	}
-
-	if _, _, err := d.act(&fakeAPI{as: id(1)}, unchanged); err == nil {
-		t.Error("want an error when the wrong node responds")
-	}
-
-	m = &fakeAPI{as: id(0)}
-	switch _, done, err := d.act(m, func(w *Input) { editState(w, 0, tranquility(7)) }); {
-	case done:
-		t.Error("overwrote a tranquility that is not journalled: done = true, want false")
-	case err != nil:
-		t.Errorf("overwrote a tranquility that is not journalled: d.act() error = %v, want nil", err)
-	case len(m.called) > 0:
-		t.Errorf("overwrote a tranquility that is not journalled: len(m.called) = %v, want 0: %q", len(m.called), m.called)
 	}
 }
 

@@ -112,17 +112,13 @@ func (p *proof) exitPhase() Phase {
 	return PhaseCancelling
 }
 
-// closeJournal ends the drain once every node's resync tranquility is restored. If the source disappeared without a
-// proof, it plans Abandon so that the operator emits an event.
+// closeJournal ends the drain. If the source disappeared without a proof, it plans Abandon so that the operator emits
+// an event.
 func (p *proof) closeJournal() Plan {
-	result := p.restoreTranquility()
-	switch {
-	case result.passed() && !p.Gone:
+	if !p.Gone {
 		return Plan{}
-	case result.passed():
-		result.action = &Action{Kind: Abandon}
 	}
-	return p.finish(Plan{Phase: p.exitPhase(), Action: result.action, Gates: result.gates})
+	return p.finish(Plan{Phase: PhaseSourceGone, Action: &Action{Kind: Abandon}})
 }
 
 // copyBeforeRestore adds the gates and the action that get the data to the other nodes before the role returns.

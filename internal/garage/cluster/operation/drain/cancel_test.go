@@ -388,3 +388,8 @@ func TestCancellingALongDrainOnlyRepeatsTheRepairs(t *testing.T) {
 	d := cancelAt(t, end)
 	d.expect(time.Second, PhaseCancelling, Launch, GateCopied)
 }
+
+func (m Member) state() MemberState {
+	state, _ := m.State.Get()
+	return state
+}

@@ -18,8 +18,6 @@ const (
 	Remove Kind = "Remove"
 	// Launch starts a Garage repair on one node.
 	Launch Kind = "Launch"
-	// SetTranquility sets a node's resync-tranquility, which throttles its resync workers.
-	SetTranquility Kind = "SetTranquility"
 	// Scan starts to count the block files in the source's data directories.
 	Scan Kind = "Scan"
 	// Complete records that every phase has passed.
@@ -44,9 +42,6 @@ type Action struct {
 	Hash    string
 	// Repair is the type of repair that Launch starts.
 	Repair adminapi.Repair
-	// Tranquility is the value that SetTranquility sets, and Previous is the value observed when deciding. If a user
-	// changes the setting in between, the actions differ and the user's value is journalled first.
-	Tranquility, Previous uint64
 	// Token identifies the disk scan that Scan starts.
 	Token string
 }
@@ -189,15 +184,10 @@ func (p *proof) prove(steps []Step) Plan {
 		return p.finish(plan)
 	}
 
-	restored := p.restoreTranquility()
-	switch {
-	case !restored.passed():
-		plan.Action = restored.action
-		plan.Gates = restored.gates
-	case !p.journal.isComplete():
-		plan.Action = &Action{Kind: Complete}
-	default:
+	if p.journal.isComplete() {
 		plan.Proved = true
+	} else {
+		plan.Action = &Action{Kind: Complete}
 	}
 	return p.finish(plan)
 }
@@ -219,7 +209,6 @@ func newProof(in Input, now time.Time) *proof {
 	j := *in.Journal
 	j.Copies = cloneRepairs(j.Copies)
 	j.Checks = cloneRepairs(j.Checks)
-	j.Unthrottled = slices.Clone(j.Unthrottled)
 
 	p := &proof{Input: in, now: now, journal: &j}
 	for i := range in.Members {

@@ -19,9 +19,8 @@
 //
 // An unsupported consistency mode or an unverified peer blocks the drain at any point.
 //
-// If a node's resync workers are still busy a minute after its repair, the drain journals its resync-tranquility, sets
-// it to 0, and restores it at the end. The value stays 0 if the journal is lost or the request arrives late. That
-// increases background I/O but does not endanger data.
+// Package housekeeping sets the speed of the resync workers. The proof holds at any speed, and if their number changes:
+// the first worker is always enabled, and Garage lists another as enabled until it has finished its last block.
 //
 // # Cancellation
 //

@@ -158,8 +158,6 @@ type MemberState struct {
 	Counted   fact.Fact[observe.Size]
 	// Dangling counts the BlockErrors that the drain ignores, because they are left over from interrupted uploads.
 	Dangling int
-	// Tranquility is the configured resync-tranquility. Workers is no substitute: a paused worker shows the old value.
-	Tranquility fact.Fact[uint64]
 }
 
 // size returns an estimate of what the member stores.
@@ -205,8 +203,6 @@ type Journal struct {
 	SettledAt, EmptyAt time.Time
 	// Copies and Checks are the destinations' repairs in CopyingBlocks and VerifyingDestinations.
 	Copies, Checks []Repair
-	// Unthrottled lists the nodes whose resync-tranquility must be restored.
-	Unthrottled []UnthrottledNode
 	// Source is the source's block repair in FlushingSource. Recount is its blockRc repair in VerifyingSourceEmpty.
 	Source, Recount *Repair
 	// FirstScan and FinalScan are the disk scans of VerifyingSourceEmpty and FinalCheck.
@@ -237,13 +233,6 @@ type Repair struct {
 
 // hasWorker reports whether the repair's worker has appeared.
 func (r *Repair) hasWorker() bool { return r.Worker != 0 }
-
-// UnthrottledNode is a node whose resync-tranquility the drain has set to 0, or is about to.
-type UnthrottledNode struct {
-	Node adminapi.NodeID
-	// Previous is the value to restore.
-	Previous uint64
-}
 
 // ScanRecord records a requested scan of the source's data directories.
 type ScanRecord struct {

@@ -50,6 +50,7 @@ func ToStatus(plan *Plan, previous v1beta2.StorageDrain) v1beta2.StorageDrain {
 		CompletedAt:       timeToStatus(j.CompletedAt),
 		Copies:            repairsToStatus(j.Copies),
 		Checks:            repairsToStatus(j.Checks),
+		Paced:             previous.Paced,
 		SourceRepair:      repairToStatus(j.Source),
 		Recount:           repairToStatus(j.Recount),
 		Listing:           scanToStatus(j.FirstScan),
@@ -62,13 +63,6 @@ func ToStatus(plan *Plan, previous v1beta2.StorageDrain) v1beta2.StorageDrain {
 
 	if j.Cancelled {
 		next.Cancelled = new(true)
-	}
-
-	for _, paced := range j.Unthrottled {
-		next.Paced = append(next.Paced, v1beta2.PacedNode{
-			NodeID:            string(paced.Node),
-			ResyncTranquility: toInt64(paced.Previous),
-		})
 	}
 	return next
 }
@@ -168,12 +162,6 @@ func JournalFromStatus(stored v1beta2.StorageDrain) *Journal {
 	repair := func(stored v1beta2.DrainRepair) Repair { return *repairFromStatus(stored) }
 	j.Copies = lists.Map(stored.Copies, repair)
 	j.Checks = lists.Map(stored.Checks, repair)
-	for _, paced := range stored.Paced {
-		j.Unthrottled = append(j.Unthrottled, UnthrottledNode{
-			Node:     adminapi.NodeID(paced.NodeID),
-			Previous: uint64(paced.ResyncTranquility),
-		})
-	}
 	return j
 }
 

@@ -32,7 +32,7 @@ func fullJournal() *Journal {
 		Version: 4, Hash: strings.Repeat("a", 64), Refused: "no", StartedAt: then(0), Cancelled: true, Seen: 5,
 		Roles:     strings.Repeat("b", 64),
 		SettledAt: then(1), EmptyAt: then(2), Copies: []Repair{repair(0, 3), repair(1, 3)}, Checks: []Repair{repair(0, 20)},
-		Unthrottled: []UnthrottledNode{{Node: id(1), Previous: 2}}, Source: &source, Recount: &recount,
+		Source: &source, Recount: &recount,
 		FirstScan:   &ScanRecord{Token: "one", At: then(30), Incarnation: "pod/1", Empty: true},
 		FinalScan:   &ScanRecord{Token: "two", At: then(31), Incarnation: "pod/1"},
 		CompletedAt: then(40),
@@ -47,7 +47,6 @@ func TestJournalRoundTrip(t *testing.T) {
 	open.SettledAt = time.Time{}
 	open.Copies = nil
 	open.Checks = nil
-	open.Unthrottled = nil
 	open.Source = nil
 	open.Recount = nil
 	open.FirstScan = nil

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// If the source disappears, the drain ends once its staged removal is reverted and tranquility is restored.
+// If the source disappears, the drain ends once its staged removal is reverted.
 func TestSourceIsGone(t *testing.T) {
 	for name, c := range map[string]struct {
 		at     Phase
@@ -44,27 +44,6 @@ func TestSourceIsGone(t *testing.T) {
 			want: []Kind{Withdraw, Abandon},
 			gate: wait.Gate{},
 		},
-		"with an unthrottled node": {
-			at: PhaseFlushingSource,
-			change: func(w *Input) {
-				w.Journal.Unthrottled = []UnthrottledNode{
-					{Node: id(0), Previous: 2},
-					{Node: id(source), Previous: 2},
-				}
-				editState(w, 0, tranquility(0))
-			},
-			want: []Kind{SetTranquility, Abandon},
-			gate: wait.Gate{},
-		},
-		"with unknown tranquility": {
-			at: PhaseFlushingSource,
-			change: func(w *Input) {
-				w.Journal.Unthrottled = []UnthrottledNode{{Node: id(0), Previous: 2}}
-				editState(w, 0, unknownTranquility)
-			},
-			want: []Kind{""},
-			gate: GateTranquility,
-		},
 		"with all members unreachable": {
 			at: PhaseRemovingRole,
 			change: func(w *Input) {
@@ -93,9 +72,6 @@ func TestSourceIsGone(t *testing.T) {
 				}
 
 				editState(&d.w, 0, func(s *MemberState) { s.Layout.Staged = nil })
-				if kind == SetTranquility {
-					editState(&d.w, 0, tranquility(2))
-				}
 			}
 		})
 	}

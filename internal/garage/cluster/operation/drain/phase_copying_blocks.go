@@ -67,9 +67,6 @@ func (p *proof) repairAll(records []Repair, deferReason func(*Member) string) ([
 
 	records = slices.DeleteFunc(records, func(r Repair) bool { return r.At.IsZero() })
 	result.gates = wait.Closed(found.At(GateCopied))
-	if result.action == nil {
-		result.action = p.unthrottle(destinations, records)
-	}
 	return records, result
 }
 

@@ -42,8 +42,5 @@ func flushSource(p *proof) stepResult {
 	if why == "" {
 		return stepResult{}
 	}
-
-	result := blockOn(why)
-	result.action = p.unthrottle([]*Member{p.source}, []Repair{record})
-	return result
+	return blockOn(why)
 }

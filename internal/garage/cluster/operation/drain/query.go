@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/agent/diskscan"
@@ -297,7 +296,6 @@ func (q memberQuery) details(
 		SlowCount:   isSlow,
 		Counted:     counter.Size(),
 		BlockErrors: blocks.Value,
-		Tranquility: q.tranquility(ctx, api, p.ID),
 	}
 
 	if q.dangling != nil {
@@ -306,18 +304,6 @@ func (q memberQuery) details(
 
 	state.Scrub, err = api.GetScrub(ctx, workers.Value)
 	return state, err
-}
-
-// tranquility reads the node's resync-tranquility, which is needed only once repairs have started.
-func (q memberQuery) tranquility(ctx context.Context, api *adminapi.Client, id adminapi.NodeID) fact.Fact[uint64] {
-	if j := q.journal; j == nil || len(j.Copies)+len(j.Checks)+len(j.Unthrottled) == 0 {
-		return fact.Unknown[uint64]("no repair has started")
-	}
-	variable, err := api.GetWorkerVariable(ctx, adminapi.ResyncTranquility)
-	if err := checkResponder(id, variable.Node, err); err != nil {
-		return fact.Unknown[uint64](err.Error())
-	}
-	return fact.Of(strconv.ParseUint(variable.Value, 10, 64))
 }
 
 func checkResponder(want, got adminapi.NodeID, err error) error {

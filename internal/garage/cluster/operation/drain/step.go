@@ -205,11 +205,6 @@ func eventNote(nodes observe.Nodes, source string, action Action, plan Plan) str
 			return prefix + "ran " + string(action.Repair) + " on " + target
 		}
 		return prefix + "started a repair on " + target
-	case SetTranquility:
-		if action.Tranquility > 0 {
-			return fmt.Sprintf("Restored resync-tranquility to %d on %s", action.Tranquility, target)
-		}
-		return prefix + "temporarily set resync-tranquility to 0 on " + target
 	case Scan:
 		return prefix + "started a disk scan"
 	case Complete:

@@ -253,7 +253,7 @@ func (r Reading) remedies(n nodeWork) []wait.Remedy {
 	}
 
 	remedies = append(remedies,
-		wait.Do("If clients write faster than Garage resyncs, slow them down, or raise spec.workers.resyncWorkerCount"))
+		wait.Do("If clients write faster than Garage resyncs, slow them down, or speed up the resync with spec.workers"))
 	if pod := r.advisor.Pods[n.name]; n.canRestart && pod != "" {
 		remedies = append(remedies, wait.Do("If a worker hangs, check the node's disks. Then restart it while all other "+
 			"nodes are up, and the operator repeats its part", "kubectl", "delete", "pod", pod, "-n", r.advisor.Namespace))

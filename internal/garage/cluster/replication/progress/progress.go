@@ -7,6 +7,7 @@ package progress
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -95,6 +96,7 @@ func (m *Meter) Update(work Work, previous v1beta2.Progress, now time.Time) v1be
 		if age >= staleAfter && previous.State != "" {
 			m.resultAt = now
 			previous.State = v1beta2.ProgressUnknown
+			previous.BlocksPerMinute = 0
 			previous.EstimatedEnd = nil
 		}
 		return previous
@@ -138,10 +140,14 @@ func (m *Meter) result(work Work, previous v1beta2.Progress, now time.Time) v1be
 	}
 
 	longest := shortestEstimate
+	var perMinute float64
 	states := map[v1beta2.ProgressState]bool{}
 	for _, node := range nodes {
 		q := m.queues[node.ID]
 		state, left := q.estimate(node, now)
+		if left > 0 {
+			perMinute += float64(q.remaining()) / left.Minutes()
+		}
 		if q.remaining()*minorShare >= most {
 			states[state] = true
 			longest = max(longest, left)
@@ -158,6 +164,7 @@ func (m *Meter) result(work Work, previous v1beta2.Progress, now time.Time) v1be
 		next.State = v1beta2.ProgressNone
 	case states[v1beta2.ProgressProgressing]:
 		next.State = v1beta2.ProgressProgressing
+		next.BlocksPerMinute = int64(math.Round(perMinute))
 		next.EstimatedEnd = new(metav1.Unix(now.Add(longest).Unix(), 0))
 	case slices.ContainsFunc(work.Nodes, func(n Node) bool { return n.Failing }):
 		next.State = v1beta2.ProgressNone

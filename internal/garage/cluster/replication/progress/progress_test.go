@@ -121,6 +121,7 @@ func TestEstimateOfCluster(t *testing.T) {
 	r.after(time.Minute, busy(900), busy(110), idle(0, 0))
 	expect(r.after(59*time.Second, busy(810), busy(101), idle(0, 0)), "Unknown 1010")
 	expect(r.after(time.Second, busy(800), busy(100), idle(0, 0)), "Progressing 900 10m0s")
+	expect(fmt.Sprint(r.status.BlocksPerMinute), "110")
 
 	r.Meter = Meter{}
 	expect(r.after(time.Minute, nil), "Unknown 900")
