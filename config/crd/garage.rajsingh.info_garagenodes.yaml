@@ -2495,6 +2495,15 @@ spec:
                     maxLength: 64
                     minLength: 1
                     type: string
+                  verificationStartedAt:
+                    description: |-
+                      verificationStartedAt is the start of a verification that has read the node's disks, and waits for Garage's delayed
+                      block checks. The next node is verified meanwhile.
+                    format: date-time
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
+                    type: string
                 required:
                 - state
                 type: object

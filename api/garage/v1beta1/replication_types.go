@@ -59,6 +59,10 @@ type NodeReplication struct {
 	// needsBlockRepair is true from an event that can lose blocks until a verification has checked all of them.
 	// +optional
 	NeedsBlockRepair *bool `json:"needsBlockRepair,omitempty"`
+	// verificationStartedAt is the start of a verification that has read the node's disks, and waits for Garage's delayed
+	// block checks. The next node is verified meanwhile.
+	// +optional
+	VerificationStartedAt *metav1.Time `json:"verificationStartedAt,omitempty"`
 	// database is set while the metadata database may be empty or rolled back.
 	// +optional
 	Database DatabaseDoubt `json:"database,omitempty"`

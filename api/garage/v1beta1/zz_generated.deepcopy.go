@@ -1363,6 +1363,10 @@ func (in *NodeReplication) DeepCopyInto(out *NodeReplication) {
 		*out = new(bool)
 		**out = **in
 	}
+	if in.VerificationStartedAt != nil {
+		in, out := &in.VerificationStartedAt, &out.VerificationStartedAt
+		*out = (*in).DeepCopy()
+	}
 	if in.UncheckedOutages != nil {
 		in, out := &in.UncheckedOutages, &out.UncheckedOutages
 		*out = make([]string, len(*in))

@@ -5731,7 +5731,7 @@ spec:
                   resyncTranquility:
                     description: |-
                       resyncTranquility is how long a resync worker pauses after each block, as a multiple of the time spent on it.
-                      Garage's default is 2. Mutable.
+                      Defaults to 0 while blocks move, and otherwise to 2. Mutable.
                     format: int32
                     maximum: 1000
                     minimum: 0
@@ -5739,7 +5739,7 @@ spec:
                   resyncWorkerCount:
                     description: |-
                       resyncWorkerCount is the number of resync workers per node, from 1 to 8. They fetch missing blocks and hand off
-                      blocks that belong on other nodes. Garage's default is 1. Mutable.
+                      blocks that belong on other nodes. Defaults to 8 while blocks move, and otherwise to 1. Mutable.
                     format: int32
                     maximum: 8
                     minimum: 1
@@ -6551,13 +6551,18 @@ spec:
                 description: progress is the remaining work of a drain, rebuild or
                   migration.
                 properties:
+                  blocksPerMinute:
+                    description: blocksPerMinute is the measured rate.
+                    format: int64
+                    minimum: 1
+                    type: integer
                   doneBlocks:
                     description: doneBlocks is by how much remainingBlocks has fallen.
                     format: int64
                     minimum: 1
                     type: integer
                   estimatedEnd:
-                    description: estimatedEnd is when the blocks are done at the measured
+                    description: estimatedEnd is when the blocks are done at that
                       rate.
                     format: date-time
                     pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
@@ -7201,11 +7206,11 @@ spec:
                     - token
                     type: object
                   paced:
-                    description: paced lists the nodes whose resync-tranquility is
-                      set to 0 until the drain ends, because their resync lagged.
+                    description: paced has values that the operator moves to the annotation
+                      tuned-workers. It adds none.
                     items:
-                      description: PacedNode is a node whose resync-tranquility the
-                        drain has set to 0.
+                      description: PacedNode is a node whose resync-tranquility is
+                        0 for a drain.
                       properties:
                         nodeId:
                           description: nodeId is the Garage node ID.

@@ -46,7 +46,7 @@ func TestOnlyAStartOnANewPVCDiscardsTheVerification(t *testing.T) {
 			f.restart("a", 100 /* rows */)
 			n.checkPVCs(t.Context(), live, f.verification)
 			f.observe()
-			f.syncVerification(f.snap, joined.Add(24*time.Hour))
+			f.verification = verification.Sync(f.verification, f.scheduleInput(f.snap, joined.Add(24*time.Hour)))
 
 			g.Expect(n.needsVerification()).To(gomega.Equal(tc.isCopy))
 			g.Expect(verification.Of(f.verification, "a").Result == "").To(gomega.Equal(tc.isCopy))

@@ -8,7 +8,8 @@
 // its delay run beside a drain or a recovery, once that has moved the metadata.
 //
 // A verification checks all blocks of one node, with a block repair. It runs on a schedule, on request, and after a
-// restart that can have lost blocks. FullyReplicated waits only for the last kind.
+// restart that can have lost blocks. FullyReplicated waits only for the last kind. One node reads its disks at a time,
+// and the next starts while that one waits for Garage's delayed checks.
 //
 // A block repair deletes the files that the node's tables do not refer to. None starts while any database may
 // be empty or rolled back. That doubt begins with every restart. It ends when intact peers have refilled the database,
@@ -64,8 +65,8 @@ type Memory struct {
 	arrivals         arrivals
 	dangling         blocksync.Dangling
 	verification     verification.Status
-	// run is nil unless a member is being verified.
-	run *run
+	// runs are the verifications in progress, oldest first. All but the last have read their member's disks.
+	runs []*run
 	// busyAt is when the verification last had to wait for something else.
 	busyAt time.Time
 	// unhealthy is why the cluster is not healthy, and missed why no table sync has completed. Either can be "".
@@ -144,12 +145,11 @@ func (m *Memory) routineWork(pending wait.Wait) wait.Wait {
 	if m.isOutdated() {
 		w = pending
 	}
-	if m.run != nil && !w.Blocks() {
-		name := m.run.member.node.Name()
-		w = verify.GateRepairs.Closed(name + " is checking its block files").On(name)
+	if current := m.verification.Current; current != nil && !w.Blocks() {
+		w = verify.GateRepairs.Closed(current.Member + " is checking its block files").On(current.Member)
 	}
-	if m.run != nil {
-		w = w.Until(m.run.QuietUntil())
+	for _, r := range m.runs {
+		w = w.Until(r.QuietUntil())
 	}
 	if current := m.verification.Current; current != nil { // a series of short checks advances too
 		w = w.Until(current.StartedAt.Time)

@@ -18,8 +18,8 @@ import (
 func Preview(steps *preview.Steps, snap observe.Snapshot, now time.Time) {
 	var m Memory
 	m.load(snap)
-	in := m.syncVerification(snap, now)
-	idle := verification.Abandon(m.verification)
+	in := m.scheduleInput(snap, now)
+	idle := verification.Abandon(verification.Sync(m.verification, in))
 
 	const effect = "; each node in turn fetches its missing block files, and deletes those that nothing refers to"
 	for _, n := range m.members {

@@ -243,6 +243,7 @@ func (n *member) trackRestart(cluster *v1beta2.GarageCluster, process observe.Pr
 	n.Process = process.Incarnation()
 	n.fetchWatch = fetchWatch{}
 	n.Fetching = new(true)
+	n.VerificationStartedAt = nil
 	n.sample = sample{}
 	n.counted = false
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -20,14 +19,6 @@ import (
 
 // gateVerified waits for another attempt to verify a node that may have lost blocks, after the last was inconclusive.
 var gateVerified = wait.Gate{Name: "NodeVerified", Patience: wait.Brief, Reason: v1beta2.ReasonRestoringReplicas}
-
-// A run is the verification of one member's process.
-type run struct {
-	verify.NodeCheck
-
-	member  *member
-	process string
-}
 
 // CreditRepairs spares the members a verification if a finished rebuild or drain has repaired the blocks of their
 // current processes. Neither starts a repair before the last reason for a verification, which is the end of a doubt.
@@ -43,42 +34,34 @@ func (m *Memory) CreditRepairs(rebuild *verify.Progress, drain v1beta2.StorageDr
 	}
 }
 
-// verifyNodes advances the verification of one member, unless there is an obstacle. It reports whether one is running
-// or about to start.
+// verifyNodes advances the verifications, unless there is an obstacle. It reports whether one is running or about to
+// start.
 func (m *Memory) verifyNodes(ctx context.Context, env step.Env, snap observe.Snapshot, obstacle wait.Wait) bool {
 	now := env.Clock.Now()
-	in := m.syncVerification(snap, now)
-	m.resumeRun()
-	if verdict := m.checkRun(snap.Cluster); verdict.Result != "" {
-		m.finishRun(env, snap, verdict, env.Clock.Now())
-	}
+	in := m.scheduleInput(snap, now)
+	m.resumeRuns()
+	m.syncRuns(env, snap, in)
 	if !obstacle.Blocks() && m.hasSyncedTables() {
 		m.startRun(in)
 	}
 
-	if m.run == nil {
+	switch {
+	case len(m.runs) == 0:
 		due, scheduled := verification.NextDue(m.verification, in)
 		return scheduled && due.Sub(now) < step.WhenSettled
-	}
-	if obstacle.Blocks() {
-		m.run.Pause(now)
-		return true
-	}
-	if !m.hasSyncedTables() {
-		return true
-	}
-
-	verdict := m.run.Advance(ctx, env, snap, m.run.member.id())
-	m.verification = verification.Progress(m.verification, m.run.Percent, 100)
-	if verdict.Result != "" {
-		m.finishRun(env, snap, verdict, env.Clock.Now())
+	case obstacle.Blocks():
+		for _, r := range m.runs {
+			r.Pause(now)
+		}
+	case m.hasSyncedTables():
+		m.advanceRuns(ctx, env, snap)
 	}
 	return true
 }
 
 // isAdvancing reports whether a verification is running, and nothing pauses it.
 func (m *Memory) isAdvancing(obstacle wait.Wait) bool {
-	return m.run != nil && !obstacle.Blocks() && m.hasSyncedTables()
+	return len(m.runs) > 0 && !obstacle.Blocks() && m.hasSyncedTables()
 }
 
 // hasSyncedTables reports whether the members have exchanged their rows since the last outage or layout change.
@@ -87,8 +70,8 @@ func (m *Memory) hasSyncedTables() bool {
 	return tables || !m.isOutdated()
 }
 
-// syncVerification records the request and the members, and returns the input of the schedule.
-func (m *Memory) syncVerification(snap observe.Snapshot, now time.Time) verification.Input {
+// scheduleInput returns the request and the members.
+func (m *Memory) scheduleInput(snap observe.Snapshot, now time.Time) verification.Input {
 	in := verification.Input{
 		Request:  snap.Cluster.Annotations[common.AnnotationVerify],
 		Interval: verificationInterval(snap.Cluster),
@@ -113,8 +96,6 @@ func (m *Memory) syncVerification(snap observe.Snapshot, now time.Time) verifica
 		}
 		in.Members = append(in.Members, entry)
 	}
-
-	m.verification = verification.Sync(m.verification, in)
 	return in
 }
 
@@ -135,8 +116,10 @@ func VerificationOverdueAt(cluster *v1beta2.GarageCluster, nodes observe.Nodes, 
 		status = verification.Abandon(status)
 	}
 
-	suspended := nodes.NamesWhere(observe.Node.IsSuspended)
-	return verification.OverdueAt(status, verificationInterval(cluster), suspended...)
+	exempt := nodes.NamesWhere(func(node observe.Node) bool {
+		return node.IsSuspended() || (advancing && node.GarageNode.Status.Replication.VerificationStartedAt != nil)
+	})
+	return verification.OverdueAt(status, verificationInterval(cluster), exempt...)
 }
 
 // neededAfter returns when a needed verification is due. A new reason does not shorten the delay after a failed one.
@@ -164,81 +147,6 @@ func (m *Memory) whyUnavailable(snap observe.Snapshot) string {
 	return ""
 }
 
-// resumeRun creates the run that the status names, if it is not in memory.
-func (m *Memory) resumeRun() {
-	current := m.verification.Current
-	if current == nil || m.run != nil {
-		return
-	}
-
-	n := lists.FirstOrZero(m.members, func(n *member) bool { return n.node.Name() == current.Member })
-	m.run = &run{member: n, process: n.Process}
-	m.run.Percent = int64(current.Percent)
-}
-
-// checkRun drops a run that was cancelled or cannot continue. Its member stays due.
-// From the second crash it returns a verdict instead, which delays the next attempt: the run may be the cause.
-func (m *Memory) checkRun(cluster *v1beta2.GarageCluster) verify.Verdict {
-	if m.verification.Current != nil {
-		n := m.run.member
-		restarted := n.Process != m.run.process
-		if restarted && cluster.Status.StorageRollout.GarageNodeName != n.node.Name() {
-			n.crashedRuns++
-			if n.crashedRuns > 1 {
-				return verify.Verdict{Result: common.Unverified, Message: "The node stopped repeatedly. It may need more memory"}
-			}
-		}
-		if !restarted && !n.node.IsSuspended() && slices.Contains(m.members, n) {
-			return verify.Verdict{}
-		}
-	}
-
-	m.run = nil
-	m.verification = verification.Abandon(m.verification)
-	return verify.Verdict{}
-}
-
-// startRun selects the next member, if one is due and none is being verified.
-func (m *Memory) startRun(in verification.Input) {
-	needed := in // these come first, because FullyReplicated waits for them
-	needed.Members = lists.Filter(in.Members, func(n verification.Member) bool { return !n.NeededAfter.IsZero() })
-	turn, due := verification.Next(m.verification, needed)
-	if !due {
-		turn, due = verification.Next(m.verification, in)
-	}
-
-	// A lost block keeps the catch-up from ending, and must not stop the schedule too.
-	isCatchingUp := m.isOutdated() && m.count(func(n *member) bool { return n.BlockErrors > 0 }) == 0
-	yields := turn.Reason == verification.Scheduled && isCatchingUp
-	if !due || yields {
-		return
-	}
-
-	m.verification = verification.Start(m.verification, turn.Member, in.Now)
-	m.resumeRun()
-}
-
-// finishRun records the verdict. After any but Unverified, each block that the member lacks is in its resync queue.
-func (m *Memory) finishRun(env step.Env, snap observe.Snapshot, verdict verify.Verdict, now time.Time) {
-	n := m.run.member
-	m.run = nil
-	if verdict.Result != common.Unverified {
-		n.recordRepaired()
-	}
-
-	if verdict.Result == common.Verified && n.unreadable {
-		verdict = verify.Verdict{Result: common.Damaged, Message: "A scrub could not read a block: " + n.scrub.ReadError}
-	}
-	m.verification = verification.Finish(m.verification, verdict.Result, verdict.Message, now)
-
-	note := n.node.Name() + " is " + string(verdict.Result) + ". " + verdict.Message
-	if verdict.Result == common.Verified {
-		env.Events.Action(snap.Cluster, n.node.GarageNode, "VerificationPassed", "Verify", note)
-	} else {
-		env.Events.Warning(snap.Cluster, n.node.GarageNode, "VerificationFailed", "Verify", note)
-	}
-}
-
 // awaitVerification waits while a member may lack blocks that are in no resync queue.
 func (m *Memory) awaitVerification(cluster *v1beta2.GarageCluster, obstacle wait.Wait) wait.Wait {
 	names := m.names((*member).needsVerification)
@@ -250,7 +158,7 @@ func (m *Memory) awaitVerification(cluster *v1beta2.GarageCluster, obstacle wait
 	}
 
 	for _, name := range names {
-		if last := verification.Of(m.verification, name); last.RetryAt != nil && m.run == nil {
+		if last := verification.Of(m.verification, name); last.RetryAt != nil && len(m.runs) == 0 {
 			return gateVerified.Closed(msgfmt.Because("the verification of "+name+" must be repeated", last.Message)).
 				On(name).With(wait.Do("Fix the cause. Then wait for the next attempt, or verify all nodes now",
 				"kubectl", "holdfast", "verify", "garagecluster/"+cluster.Name, "-n", cluster.Namespace))

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -228,7 +229,7 @@ func (s schedule) after(t *testing.T, delay time.Duration) string {
 }
 
 func (s schedule) finish(result common.VerificationResult) {
-	s.finishRun(s.env, s.snap, verify.Verdict{Result: result}, s.env.Clock.Now())
+	s.finishRun(s.env, s.snap, s.runs[0], verify.Verdict{Result: result})
 }
 
 func TestScheduleKeepsFinishedNodesAndYields(t *testing.T) {
@@ -249,6 +250,49 @@ func TestScheduleKeepsFinishedNodesAndYields(t *testing.T) {
 		s.catchUp()
 		g.Expect(s.after(t, time.Second)).To(gomega.Equal(next))
 	}
+}
+
+func TestNextNodeReadsWhileTheLastOneWaits(t *testing.T) {
+	g := gomega.NewWithT(t)
+	s := newSchedule()
+	running := func() []string { return lists.Map(s.runs, func(r *run) string { return r.record.Member }) }
+	s.snap.Cluster.Annotations = map[string]string{common.AnnotationVerify: "now"}
+	g.Expect(s.after(t, time.Second)).To(gomega.Equal("a"))
+	started := s.verification.Current.StartedAt
+	g.Expect(s.after(t, time.Second)).To(gomega.Equal("a"))
+
+	s.runs[0].HasRead = true
+	g.Expect(s.after(t, time.Second)).To(gomega.Equal("b"))
+	g.Expect(s.after(t, time.Second)).To(gomega.Equal("b"))
+
+	s.newLeader()
+	s.after(t, time.Second)
+	g.Expect(running()).To(gomega.Equal([]string{"a", "b"}))
+
+	s.finish(common.Verified)
+	g.Expect(s.verification.Members[0].StartedAt).To(gomega.HaveValue(gomega.Equal(started)))
+	s.runs[0].HasRead = true
+	s.after(t, time.Second)
+	g.Expect(running()).To(gomega.Equal([]string{"b", "c"}))
+
+	s.snap.Cluster.Annotations = nil
+	s.after(t, time.Second)
+	g.Expect(running()).To(gomega.BeEmpty())
+}
+
+func TestRestartDiscardsAVerificationThatWaits(t *testing.T) {
+	g := gomega.NewWithT(t)
+	s := newSchedule()
+	g.Expect(s.after(t, v1beta2.DefaultVerificationInterval(3))).To(gomega.Equal("a"))
+	s.runs[0].HasRead = true
+	g.Expect(s.after(t, time.Second)).To(gomega.Equal("b"))
+
+	s.newLeader()
+	s.restart("a", 100)
+	s.after(t, time.Second)
+
+	g.Expect(s.isBeingVerified("a")).To(gomega.BeFalse())
+	g.Expect(s.verification.Members[0].Result).To(gomega.BeEmpty())
 }
 
 func TestPausedVerificationExcusesNoNode(t *testing.T) {

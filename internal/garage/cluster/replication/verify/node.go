@@ -31,8 +31,12 @@ const (
 type NodeCheck struct {
 	// Percent is the progress. A check that begins above zero continues the repair of an earlier leader.
 	Percent int64
+	// HasRead is true once the node has checked the blocks that were due, and only waits for the others. Another node
+	// may read its disks meanwhile. That is no evidence, and the check ends in the same way without it.
+	HasRead bool
 
 	repair       *repair
+	idleEarly    idleWorkers
 	dangling     blocksync.Dangling
 	rpcTimeout   time.Duration
 	longestQueue uint64
@@ -157,6 +161,10 @@ func (n *NodeCheck) observeQueue(m Member, workers []adminapi.Worker, now time.T
 	// Idle workers may have postponed the recent blocks, or have missed a wake-up.
 	if queued > uint64(m.FailedBlocks) && now.Sub(n.repair.doneAt) < quietPeriod(n.rpcTimeout) {
 		clear(n.repair.idle)
+		if now.Sub(n.repair.doneAt) >= startDelay && n.idleEarly.record(adminapi.ResyncWorkers(workers), isBusy) {
+			n.HasRead = true
+			n.Percent = 2 * halfway
+		}
 		return n.proceed()
 	}
 

@@ -66,6 +66,33 @@ func TestNodeCheckEndsWithEvidenceOrLastingErrors(t *testing.T) {
 	}
 }
 
+func TestNodeHasReadItsDisksOnceItsWorkersAreIdle(t *testing.T) {
+	check := NodeCheck{repair: newRepair(Member{}, start)}
+	for _, moment := range []struct {
+		after   time.Duration
+		state   adminapi.WorkerState
+		hasRead bool
+	}{
+		{after: 0, state: adminapi.WorkerIdle},
+		{after: startDelay, state: adminapi.WorkerThrottled},
+		{after: 2 * startDelay, state: adminapi.WorkerIdle, hasRead: true},
+		{after: quietPeriod(0), state: adminapi.WorkerThrottled, hasRead: true},
+	} {
+		workers := finished()
+		workers[1].QueueLength = fact.Known[uint64](9)
+		workers[1].State = moment.state
+
+		verdict := check.observe(Member{Workers: fact.Known(workers)}, start.Add(moment.after))
+
+		if verdict.Result != "" {
+			t.Errorf("after %s: verdict = %+v, want none", moment.after, verdict)
+		}
+		if check.HasRead != moment.hasRead {
+			t.Errorf("after %s: HasRead = %t, want %t", moment.after, check.HasRead, moment.hasRead)
+		}
+	}
+}
+
 func TestNodeCheckWaitsForAFitNode(t *testing.T) {
 	var check NodeCheck
 	for unfit, want := range map[string]bool{"": true, "is rolled back": false} {

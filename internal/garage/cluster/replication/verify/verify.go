@@ -139,12 +139,15 @@ type repair struct {
 	baseline uint64
 	// failed is true if an earlier launch of the round ended with errors.
 	failed bool
-	// idle holds the workers that were seen idle afterwards. Under load, they are never all idle at once.
-	idle map[uint64]bool
+	// idle holds the workers that were seen idle afterwards.
+	idle idleWorkers
 }
 
+// idleWorkers tells by ID which workers have been seen idle. Under load, they are never all idle at once.
+type idleWorkers map[uint64]bool
+
 func newRepair(m Member, now time.Time) *repair {
-	r := &repair{startedAt: now, idle: map[uint64]bool{}}
+	r := &repair{startedAt: now}
 	workers, _ := m.Workers.Get()
 	for _, worker := range workers {
 		r.baseline = max(r.baseline, worker.ID)
@@ -258,7 +261,7 @@ func (p *Progress) check(m Member, now time.Time) (why string, launch bool) {
 		return r.checkBlocks(m, workers, now)
 	}
 
-	allIdle := r.recordIdle(adminapi.SyncWorkers(workers), adminapi.Worker.Syncing)
+	allIdle := r.idle.record(adminapi.SyncWorkers(workers), adminapi.Worker.Syncing)
 	if !allIdle {
 		return "is syncing tables", false
 	}
@@ -324,7 +327,7 @@ func (r *repair) checkResync(m Member, workers []adminapi.Worker, now time.Time)
 		return fetching
 	}
 
-	allIdle := r.recordIdle(adminapi.ResyncWorkers(workers), isBusy)
+	allIdle := r.idle.record(adminapi.ResyncWorkers(workers), isBusy)
 	if !allIdle {
 		return fetching
 	}
@@ -333,16 +336,16 @@ func (r *repair) checkResync(m Member, workers []adminapi.Worker, now time.Time)
 
 func isBusy(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }
 
-// recordIdle records the workers that are idle without errors, and reports whether each has been seen so by now.
-func (r *repair) recordIdle(workers []adminapi.Worker, busy func(adminapi.Worker) bool) bool {
+// record records the workers that are idle without errors, and reports whether each has been seen so by now.
+func (seen *idleWorkers) record(workers []adminapi.Worker, busy func(adminapi.Worker) bool) bool {
 	all := len(workers) > 0
-	before := r.idle
-	r.idle = map[uint64]bool{} // forgets the workers that are no longer listed
+	next := idleWorkers{} // forgets the workers that are no longer listed
 	for _, worker := range workers {
 		idleNow := !busy(worker) && worker.ConsecutiveErrors == 0
-		r.idle[worker.ID] = before[worker.ID] || idleNow
-		all = all && r.idle[worker.ID]
+		next[worker.ID] = (*seen)[worker.ID] || idleNow
+		all = all && next[worker.ID]
 	}
+	*seen = next
 	return all
 }
 
