@@ -264,6 +264,7 @@ func (r *reconciliation) postponeStrandedWarning(restored outcome.Outcome) {
 // observeMembers completes the snapshot with the Admin API responses, and verifies the node IDs.
 func (r *reconciliation) observeMembers(ctx context.Context) outcome.Outcome {
 	r.env.Admin.Port, _ = r.snap.Plan.Ports()
+	r.snap.OutdatedRPCTimeout = observe.ReadOutdatedRPCTimeout(ctx, r.env.Client, r.snap)
 	r.snap.Sites = sites.Observe(ctx, r.env, r.snap.Cluster)
 	r.out.report.Sites = r.snap.Sites
 	r.out.report.Unpublished = sites.Unpublished(r.snap)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -29,6 +30,8 @@ type Snapshot struct {
 	Slots map[int]string
 	// Processes contains the Admin API responses. It is nil until the nodes have been queried.
 	Processes Processes
+	// OutdatedRPCTimeout is the longest RPC timeout of the Pods that do not run the rendered configuration, or 0.
+	OutdatedRPCTimeout time.Duration
 	// Sites are the parts of the Garage cluster that are managed elsewhere.
 	Sites []Site
 	// Pools summarizes the node-local pools.

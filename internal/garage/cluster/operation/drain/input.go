@@ -137,7 +137,7 @@ type Member struct {
 	WasFull bool
 	// Serves reports whether the Pod is an endpoint of the S3 Service.
 	Serves bool
-	// RPCTimeout is the node's rpc_timeout_msec, or 0 if the operator does not set it.
+	// RPCTimeout is at least the node's rpc_timeout_msec, or 0 if the operator does not run the node.
 	RPCTimeout time.Duration
 	// State is what the node reports about itself. It is unknown if the query failed or a different node ID responded.
 	State fact.Fact[MemberState]

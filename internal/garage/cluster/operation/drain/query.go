@@ -187,7 +187,7 @@ func QueryMembers(
 			WasFull:  node.GarageNode.Status.Scrub.VolumeFullAt != nil,
 		}
 		if !node.Unobserved() && !member.Remote {
-			member.RPCTimeout = snap.Plan.RPCTimeout()
+			member.RPCTimeout = snap.RPCTimeout()
 		}
 
 		if process, known := snap.Processes.Of(node.Name()).Get(); known {

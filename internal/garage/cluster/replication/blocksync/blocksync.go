@@ -36,7 +36,7 @@ type Member struct {
 	Name string
 	// Incarnation identifies one run of the Garage process.
 	Incarnation string
-	// RPCTimeout is the node's rpc_timeout_msec, or 0 if the operator does not set it.
+	// RPCTimeout is at least the node's rpc_timeout_msec, or 0 if the operator does not run the node.
 	RPCTimeout time.Duration
 	State      fact.Fact[MemberState]
 }
@@ -300,7 +300,7 @@ func queryMember(
 		api, _, err = env.Admin.Relay(ctx, snap.Nodes, snap.Processes, id)
 	case known:
 		member.Incarnation = process.Incarnation()
-		member.RPCTimeout = snap.Plan.RPCTimeout()
+		member.RPCTimeout = snap.RPCTimeout()
 		api, err = env.Admin.Client(ctx, node)
 	default:
 		err = errors.New(response.Why())

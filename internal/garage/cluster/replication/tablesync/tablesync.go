@@ -251,7 +251,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 		Round:       memory.Observe(incarnations, true /* healthy */),
 		RestartedAt: process.Started,
 		Restarts:    process.Restarts,
-		RPCTimeout:  cmp.Or(snap.Plan.RPCTimeout(), adminapi.DefaultRPCTimeout),
+		RPCTimeout:  snap.RPCTimeout(),
 	}
 	if in.Started() {
 		// Waiting here is cheaper than another reconcile, which queries every node five times.

@@ -76,10 +76,7 @@ func (n *NodeCheck) QuietUntil() time.Time {
 
 // Advance starts or follows the check. The cluster must be healthy, and no database may be in doubt.
 func (n *NodeCheck) Advance(ctx context.Context, env step.Env, snap observe.Snapshot, id adminapi.NodeID) Verdict {
-	if snap.Plan != nil {
-		n.rpcTimeout = max(n.rpcTimeout, snap.Plan.RPCTimeout())
-	}
-
+	n.rpcTimeout = max(n.rpcTimeout, snap.RPCTimeout())
 	now := env.Clock.Now()
 	c := caller{admin: env.Admin, snap: snap, repair: adminapi.RepairBlocks, dangling: &n.dangling}
 	member := c.query(ctx, id)

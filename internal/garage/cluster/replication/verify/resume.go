@@ -92,9 +92,7 @@ func (p *Progress) resume(snap observe.Snapshot, task Task) {
 	}
 
 	p.resumeWith(task, current, processes)
-	if snap.Plan != nil {
-		p.rpcTimeout = max(p.rpcTimeout, snap.Plan.RPCTimeout())
-	}
+	p.rpcTimeout = max(p.rpcTimeout, snap.RPCTimeout())
 }
 
 func (p *Progress) resumeWith(task Task, current adminapi.Layout, processes map[adminapi.NodeID]string) {

@@ -105,7 +105,7 @@ type Progress struct {
 	ended     int
 	notBefore time.Time
 	repairs   map[adminapi.NodeID]*repair
-	// rpcTimeout is the members' rpc_timeout_msec, or 0 for Garage's default.
+	// rpcTimeout is the members' longest rpc_timeout_msec, or 0 for Garage's default.
 	rpcTimeout time.Duration
 	// postponed means that a member's first block repair skips the blocks whose metadata has just arrived.
 	postponed bool
