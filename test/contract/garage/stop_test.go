@@ -35,7 +35,8 @@ func TestGracePeriodKeepsOverwrittenObjects(t *testing.T) {
 			t.Parallel()
 
 			program := must.Return(realgarage.Default())(t)
-			lost := lostIn(t, program, engine, stopWithin(time.Duration(render.GracePeriodSeconds)*time.Second))
+			grace := time.Duration(render.GracePeriodSeconds) * time.Second
+			lost := lostIn(t, program, map[string]any{"db_engine": engine}, stopWithin(grace))
 
 			if len(lost) > 0 {
 				t.Errorf("unreadable objects = %v, want none", lost)
@@ -49,16 +50,23 @@ func TestCancelledOverwritesLoseObjectsOnlyBeforeTheFix(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 
-	interruptions := map[string]interruption{
-		"long grace period":  stopWithin(time.Minute),
-		"client disconnects": disconnect,
+	cases := map[string]struct {
+		settings  map[string]any
+		interrupt interruption
+	}{
+		"long grace period":  {interrupt: stopWithin(time.Minute)},
+		"client disconnects": {interrupt: disconnect},
+		"RPC timeout": {
+			settings:  map[string]any{"rpc_timeout_msec": shortRPCTimeout.Milliseconds()},
+			interrupt: func(fixture, *realgarage.Server, func()) bool { return false }, // the requests fail by themselves
+		},
 	}
 	for _, program := range must.Return(realgarage.Programs())(t) {
-		for name, interrupt := range interruptions {
+		for name, tc := range cases {
 			t.Run(program.Version+"/"+name, func(t *testing.T) {
 				t.Parallel()
 
-				lost := lostIn(t, program, "lmdb", interrupt)
+				lost := lostIn(t, program, tc.settings, tc.interrupt)
 
 				wantLoss := !parseVersion(t, program.Version).KeepsOverwrittenObjects()
 				if hasLoss := len(lost) > 0; hasLoss != wantLoss {
@@ -90,10 +98,10 @@ func disconnect(l fixture, _ *realgarage.Server, cancel func()) bool {
 
 // lostIn interrupts overwrites that wait for slow peers, and then repairs the tables. It returns the keys of which some
 // node serves neither the old nor the new content, and those of a sample that have no complete version.
-func lostIn(t *testing.T, program realgarage.Program, engine string, interrupt interruption) (lost []string) {
+func lostIn(t *testing.T, program realgarage.Program, settings map[string]any, interrupt interruption) (lost []string) {
 	t.Helper()
 	servers := startReal(t, program, realgarage.Options{
-		Nodes: 3, Settings: func(int) map[string]any { return map[string]any{"db_engine": engine} },
+		Nodes: 3, Settings: func(int) map[string]any { return settings },
 	})
 	l := fixture{T: t, cluster: servers, version: parseVersion(t, program.Version), nodes: len(servers.Cluster)}
 	l.callLog = &callLog{by: servers.transport(), endpoints: map[string]bool{}}

@@ -1,7 +1,7 @@
 // Package realgarage runs real Garage processes on the loopback interface for tests.
 //
 // Each server has its own directories and an address derived from the test's process ID, so test binaries can run in
-// parallel. RPC traffic passes through relays, which can simulate network partitions.
+// parallel. RPC traffic passes through relays, which can simulate network partitions and slow links.
 package realgarage
 
 import (
@@ -291,6 +291,13 @@ func (c Cluster) Heal(i int) {
 		}
 	}
 	c[i].relay.admit("")
+}
+
+// Throttle limits the bandwidth between any two servers, in each direction. All servers must have started.
+func (c Cluster) Throttle(bytesPerSecond int64) {
+	for _, server := range c {
+		server.relay.bytesPerSecond.Store(bytesPerSecond)
+	}
 }
 
 // Close kills every process and ends the relays.

@@ -4,6 +4,8 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
 // relay is a TCP proxy in front of one server's RPC port.
@@ -11,6 +13,9 @@ type relay struct {
 	to       string
 	listener net.Listener
 	done     sync.WaitGroup
+
+	// bytesPerSecond limits each direction of each connection, unless it is zero.
+	bytesPerSecond atomic.Int64
 
 	mu      sync.Mutex
 	refused map[string]bool // blocked source addresses; "" blocks all
@@ -55,9 +60,22 @@ func (r *relay) run() {
 
 // carry copies until one end is closed, and closes the other.
 func (r *relay) carry(to, from net.Conn) {
-	_, _ = io.Copy(to, from) // the servers handle broken connections
+	_, _ = io.Copy(throttled{to, &r.bytesPerSecond}, from) // the servers handle broken connections
 	r.drop(to)
 	r.drop(from)
+}
+
+// throttled delays each write by the time that its data needs on a link.
+type throttled struct {
+	to             io.Writer
+	bytesPerSecond *atomic.Int64
+}
+
+func (t throttled) Write(data []byte) (int, error) {
+	if limit := t.bytesPerSecond.Load(); limit > 0 {
+		<-time.After(time.Duration(len(data)) * time.Second / time.Duration(limit))
+	}
+	return t.to.Write(data)
 }
 
 // admitted reports whether the source is allowed, and if so tracks the connection.
