@@ -26,21 +26,27 @@ const (
 // A writer stores a body and waits for the acknowledgement.
 type writer func(body []byte) error
 
-// BenchmarkFlushNATS publishes to a stream with three replicas.
+// BenchmarkFlushNATS publishes to streams with three replicas and with one. Only the former flushes several messages
+// at once, which matters most if many are in flight.
 func BenchmarkFlushNATS(b *testing.B) {
-	flushed := startNATS(b, "always")
-	cached := startNATS(b, "2m")
-	for _, clients := range []int{1, 16, 128} {
-		compare(b, flushed, cached, clients, 1<<10)
+	for _, replicas := range []int{3, 1} {
+		b.Run(fmt.Sprint("replicas=", replicas), func(b *testing.B) {
+			flushed := startNATS(b, "always", replicas)
+			cached := startNATS(b, "2m", replicas)
+			for _, clients := range []int{1, 16, 128} {
+				compare(b, flushed, cached, clients, 1<<10)
+			}
+		})
 	}
 }
 
-// BenchmarkFlushGarage uploads to a single node. The smallest objects are stored in the metadata database.
+// BenchmarkFlushGarage uploads to three nodes. The smallest objects are stored in the metadata database.
 func BenchmarkFlushGarage(b *testing.B) {
 	flushed := startGarage(b, withFsync)
 	cached := startGarage(b, withoutFsync)
+	compare(b, flushed, cached, 1, 1<<10)
 	for _, size := range []int{1 << 10, 64 << 10, 8 << 20} {
-		compare(b, flushed, cached, 4, size)
+		compare(b, flushed, cached, 8, size)
 	}
 }
 
@@ -83,7 +89,7 @@ func rate(b *testing.B, write writer, clients, size int) float64 {
 	return float64(done.Load()) / time.Since(started).Seconds()
 }
 
-func startNATS(b *testing.B, syncInterval string) writer {
+func startNATS(b *testing.B, syncInterval string, replicas int) writer {
 	b.Helper()
 	g := gomega.NewWithT(b)
 
@@ -104,7 +110,7 @@ func startNATS(b *testing.B, syncInterval string) writer {
 	js, err := jetstream.New(conn)
 	g.Expect(err).To(gomega.Succeed())
 	g.Eventually(func() error {
-		_, err := js.CreateStream(b.Context(), jetstream.StreamConfig{Name: "orders", Replicas: 3})
+		_, err := js.CreateStream(b.Context(), jetstream.StreamConfig{Name: "orders", Replicas: replicas})
 		return err
 	}, time.Minute, time.Second).Should(gomega.Succeed())
 	return func(body []byte) error {
@@ -124,9 +130,9 @@ func startGarage(b *testing.B, fsync bool) writer {
 
 	program, err := realgarage.Default()
 	g.Expect(err).To(gomega.Succeed())
-	server := realgarage.StartSingle(b, program, map[string]any{
-		"db_engine": "lmdb", "metadata_fsync": fsync, "data_fsync": fsync,
-	})
+	server := realgarage.StartCluster(b, program, 3, map[string]any{
+		"block_size": 1 << 20, "metadata_fsync": fsync, "data_fsync": fsync,
+	})[0]
 	bucket, err := realgarage.NewBucket(b.Context(), server, "bucket")
 	g.Expect(err).To(gomega.Succeed())
 	return func(body []byte) error { return bucket.Put(b.Context(), server, rand.Text(), body) }

@@ -31,7 +31,6 @@ const (
 	blocksKnown   = "block_rc_size"
 	blocksQueued  = "block_resync_queue_length"
 	blocksChecked = "block_resync_counter"
-	blocksFetched = "block_resync_recv_counter"
 	blocksDeleted = "block_delete_counter"
 )
 

@@ -64,8 +64,8 @@ func BenchmarkGarageSize(b *testing.B) {
 	}
 }
 
-// BenchmarkGarageRates measures how fast a node does each kind of work in a verification, a rebuild and a drain. Whole
-// operations would mostly measure Garage's timers.
+// BenchmarkGarageRates measures how fast a node checks blocks and receives their references. Whole operations would
+// mostly measure Garage's timers. BenchmarkMoveBlocks measures how fast it fetches blocks.
 func BenchmarkGarageRates(b *testing.B) {
 	volumes := storedBlocks(b, rateBlocks)
 	c := startFilled(b, volumes, rateBlocks)
@@ -80,25 +80,14 @@ func BenchmarkGarageRates(b *testing.B) {
 		b.ReportMetric(rate, work+"/s")
 		b.ReportMetric(c.garageMiB(node), work+"-garage-MiB")
 	}
-	const (
-		throttled   = "2"
-		unthrottled = "0"
-		paused      = "100000"
-	)
 
 	b.ReportMetric(rateBlocks/c.queueBlocks().Seconds(), "queue/s")
 	report("check", 0, blocksChecked)
-	c.setTranquility(unthrottled)
+	c.setTranquility("0")
 	report("check-unthrottled", 0, blocksChecked)
 
-	c.setTranquility(throttled)
-	c.loseBlocks(0) // those that are still queued are now fetched
-	report("fetch", 0, blocksFetched)
-	c.setTranquility(unthrottled)
-	report("fetch-unthrottled", 0, blocksFetched)
-	c.setTranquility(paused)
-
-	c.patch(`{"spec":{"storage":{"replicas":4}}}`)
+	// The longest pause keeps the remaining checks from competing with the table sync.
+	c.patch(`{"spec":{"storage":{"replicas":4},"workers":{"resyncWorkerCount":1,"resyncTranquility":1000}}}`)
 	c.Eventually(c.read).Should(gomega.HaveField("Status.LayoutVersion", gomega.HaveValue(gomega.BeEquivalentTo(2))))
 	report("references", filledNodes, blocksKnown)
 	b.ReportMetric(c.kilobytes("VmHWM")/1024, "operator-MiB")
@@ -244,14 +233,6 @@ func (c *filledCluster) queueBlocks() time.Duration {
 func (c *filledCluster) setTranquility(value string) {
 	_, err := c.admin(0).SetWorkerVariable(c.Context(), adminapi.ResyncTranquility, value)
 	c.Must(err)
-}
-
-func (c *filledCluster) loseBlocks(node int) {
-	directories, err := filepath.Glob(c.kubelet.Dir(c.pod(node), "/data/data/??"))
-	c.Must(err)
-	for _, directory := range directories {
-		c.Must(os.Rename(directory, directory+"-lost"))
-	}
 }
 
 // rate returns by how much a node's metric grows per second, once it has begun to.
