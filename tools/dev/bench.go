@@ -26,6 +26,7 @@ var goals = map[string]float64{
 	"UnderLoad/restart gap-p99-ms-worst":     1000,
 	"UnderLoad/restart gap-longest-ms-worst": 2000,
 	"UnderLoad/kill gap-longest-ms-worst":    15_000,
+	"VerifyGarage minutes":                   15,
 	"GarageSize/100000 restart/smaller":      1.5,
 	"GarageSize/100000 operator/smaller":     1.1,
 	"GarageSize/100000 queued-percent":       1,

@@ -21,6 +21,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -58,10 +59,21 @@ var moves = []move{
 	{name: "rebuild", nodes: 3, share: 1, receivers: []int{2}, begin: func(l *drainFixture) {
 		l.loseVolumes("garage-storage-2", "data")
 		l.followAdvice(v1beta2.ReasonDataVolumeLost)
+		l.awaitBlockRepair(2) // until then, the node fetches only what the clients wrote while it was down
 	}},
 	{name: "scale-up", nodes: 3, share: 0.75, receivers: []int{3}, begin: func(l *drainFixture) {
 		l.scale(l.cluster, 4)
 	}},
+}
+
+func (l *fixture) awaitBlockRepair(ordinal int) {
+	name, _ := adminapi.RepairBlocks.Worker()
+	l.Eventually(func(g gomega.Gomega) []adminapi.Worker {
+		api, err := adminapi.New(l.server(ordinal).Admin, realgarage.Token, nil)
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		workers, _ := api.ListWorkers(l.Context()) // the node may be restarting
+		return workers.Value
+	}, drainTimeout, time.Second).Should(gomega.ContainElement(gomega.HaveField("Name", name)))
 }
 
 // BenchmarkMoveBlocks times the copying of blocks in a drain, a rebuild and a scale-up, while clients read and write.

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -189,6 +190,49 @@ func TestLaterRestartWhileAPeerIsDownNeedsNoVerification(t *testing.T) {
 	l.Eventually(record).ShouldNot(gomega.HaveField("Process", before))
 	l.Expect(record().NeedsBlockRepair).To(gomega.BeNil())
 	l.Eventually(l.countBlocks).WithArguments(1, hashes).Should(gomega.HaveEach(len(hashes)))
+}
+
+// startWithRecentWrites returns a cluster with Garage's real delays, whose blocks stay queued for ten minutes.
+func startWithRecentWrites(tb testing.TB, nodes int32) (l *drainFixture, stop func()) {
+	tb.Helper()
+	l = &drainFixture{fixture: startServers(tb, kubelet.DefaultGarageFromEnv(tb))}
+	stop = l.startController(controllerOptions{})
+	l.cluster, l.objects, l.bucket = l.createAndFill(func(cluster *v1beta2.GarageCluster) {
+		cluster.Spec.Storage.Replicas = &nodes
+		cluster.Spec.Replication.Factor = nodes
+	})
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	return l, stop
+}
+
+func TestNextNodeIsVerifiedWhileTheLastOneWaits(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, stop := startWithRecentWrites(t, 2)
+	isWaiting := gomega.HaveField("Status.Replication.VerificationStartedAt", gomega.Not(gomega.BeNil()))
+
+	l.requestVerification()
+	l.Eventually(l.nodes, wait, "1s").Should(gomega.HaveKeyWithValue(firstNode, isWaiting))
+	stop()
+	l.startController(controllerOptions{})
+
+	l.Eventually(l.nodes, wait, "1s").Should(gomega.HaveEach(isWaiting))
+	l.Expect(l.blockRepairs(2)).To(gomega.Equal([]int{1, 1}))
+	l.Expect(verification.Pending(l.verification(l))).To(gomega.HaveLen(2))
+}
+
+// BenchmarkVerifyGarage times the verification of three small nodes whose resync queues are never empty.
+func BenchmarkVerifyGarage(b *testing.B) {
+	l, _ := startWithRecentWrites(b, 3)
+	l.startTimedClients()
+	begun := time.Now()
+
+	l.requestVerification()
+	l.Eventually(func() []common.MemberVerification { return verification.Pending(l.verification(l)) }, "45m", "5s").
+		Should(gomega.BeEmpty())
+
+	l.Expect(l.verification(l).Result).To(gomega.Equal(common.Verified))
+	b.ReportMetric(time.Since(begun).Minutes(), "minutes")
 }
 
 func TestVerificationRefillsOneNodeAtATime(t *testing.T) {
