@@ -40,8 +40,10 @@ func (m *Memory) addRun(record common.RunningVerification) {
 		return
 	}
 
-	check := verify.NodeCheck{Percent: int64(record.Percent), HasRead: n.VerificationStartedAt != nil}
-	m.runs = append(m.runs, &run{NodeCheck: check, member: n, process: n.Process, record: record})
+	r := &run{member: n, process: n.Process, record: record}
+	r.Percent = int64(record.Percent)
+	r.HasRead = n.VerificationStartedAt != nil
+	m.runs = append(m.runs, r)
 }
 
 // resumeRuns creates the runs that the statuses name, if they are not in memory.
