@@ -15,8 +15,9 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
-// commandTimeout ends a command that has no timeout of its own.
-const commandTimeout = 45 * time.Minute
+// commandTimeout ends a command that has no timeout of its own. It covers the retirement of a site, which drains one
+// node after the other.
+const commandTimeout = 90 * time.Minute
 
 // keepVariables precedes each command. It loads the variables of the earlier commands, and saves them afterwards.
 const keepVariables = `set -a; . "$HOME/.variables"; trap 'export -p >"$HOME/.variables"' EXIT` + "\n"

@@ -36,6 +36,12 @@ func TestPlanChecksStreamsAgainstTheAccountAndEachOther(t *testing.T) {
 	medium := large.with("maxBytes: 200Mi")
 	w.expect(w.planLine(medium), 0)
 	w.expect(w.planLine(medium, medium.named("twin")), cli.ExitNo, "its other streams reserve 600Mi")
+	w.expect(
+		w.planLine(ordersStream.with("subjects: [orders.new]")),
+		0,
+		"Lose",
+		"no longer store all messages for orders.>",
+	)
 	w.expect(w.planLine(medium.with("subjects: [a.b]"), anyStream.named("twin").with(`subjects: ["a.*"]`)), cli.ExitNo,
 		"overlaps with stream large (NatsStream large)")
 	w.expect(w.planLine(large, shopAccount.with("limits: {jetstream: {diskStorage: 2Gi}}")), 0)

@@ -19,6 +19,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	kitresource "github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -31,6 +33,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/lifecycle"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/refusal"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
 )
 
 // A Commit describes the other manifests that are applied together with a resource.
@@ -282,6 +285,9 @@ func (s *session) describeStep(
 			remarks := promotionWarning(changed) + removalRemark(current, next.Desired)
 			steps.Note(preview.Update, s.Title()+": "+s.Spec.FieldNames(changed)+remarks)
 		}
+		if dropped := droppedSubjects(current.Config, next.Desired); len(dropped) > 0 {
+			steps.Add(preview.Lose, "can no longer store all messages for "+msgfmt.Names(dropped)+" in "+s.Title(), "publishers")
+		}
 	}
 	return steps, nil
 }
@@ -341,6 +347,17 @@ func promotionWarning(changed []string) string {
 		return "; it stops replicating, and cannot become a mirror again"
 	}
 	return ""
+}
+
+// droppedSubjects returns the subjects of a stream that the desired configuration no longer covers.
+func droppedSubjects(current, desired config.Config) []string {
+	kept := desired.Texts("subjects")
+	if len(kept) == 0 {
+		kept = []string{desired.Text("name")} // the server's default
+	}
+	return lists.Filter(current.Texts("subjects"), func(subject string) bool {
+		return !slices.ContainsFunc(kept, func(pattern string) bool { return wildcard.Covers(pattern, subject) })
+	})
 }
 
 // removalRemark returns the remark for an update that waits for verifyRemoval, or "".
