@@ -15,6 +15,7 @@ import (
 
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/hostname"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
@@ -110,7 +111,8 @@ func (s *session) readNatsCluster(
 		key = client.ObjectKey{Namespace: connection.Namespace, Name: s.conn.ConnectedClusterName()}
 	}
 	pinned := s.PinnedCluster()
-	isCertain = isAddressed && (pinned == "" || pinned == key.Name)
+	mayBeRemote := hostname.HasCustomDomain(hostname.Of(cmp.Or(connection.Spec.Servers...)))
+	isCertain = isAddressed && !mayBeRemote && (pinned == "" || pinned == key.Name)
 	key.Name = cmp.Or(pinned, key.Name)
 	if key.Namespace == "" || len(validation.IsDNS1123Subdomain(key.Name)) > 0 {
 		return nil, false, nil

@@ -78,18 +78,25 @@ func TestStall(t *testing.T) {
 }
 
 func TestAbsenceIsAStallUnlessItIsAHabit(t *testing.T) {
+	hourly := func(minute int64) bool { return minute%60 == 0 }
 	for name, c := range map[string]struct {
 		isRunning func(minute int64) bool
 		// restart is when the controller starts again.
 		restart int64
+		// interval is the time between two readings, by default one minute.
+		interval int64
 		// want has the minutes at which a stall begins.
 		want []int64
 	}{
-		"hourly":                 {isRunning: func(m int64) bool { return m%60 == 0 }, want: []int64{5}},
-		"hourly, for a while":    {isRunning: func(m int64) bool { return m%60 < 15 }, want: []int64{19}},
-		"hourly, with a restart": {isRunning: func(m int64) bool { return m%60 == 0 }, restart: 150, want: []int64{5}},
-		"hourly, and then dead":  {isRunning: func(m int64) bool { return m%60 == 0 && m <= 120 }, want: []int64{5, 240}},
-		"two outages":            {isRunning: func(m int64) bool { return m >= 60 && m <= 120 }, want: []int64{5, 125}},
+		"hourly":                 {isRunning: hourly, want: []int64{5, 65}},
+		"hourly, for a while":    {isRunning: func(m int64) bool { return m%60 < 15 }, want: []int64{19, 79}},
+		"hourly, with a restart": {isRunning: hourly, restart: 150, want: []int64{5, 65}},
+		"hourly, and then dead":  {isRunning: func(m int64) bool { return hourly(m) && m <= 120 }, want: []int64{5, 65, 240}},
+		"a fix that crashes":     {isRunning: func(m int64) bool { return m == 100 }, want: []int64{5, 105}},
+		"steady after two outages": {
+			isRunning: func(m int64) bool { return m == 60 || (m >= 120 && m <= 180) }, want: []int64{5, 65, 185},
+		},
+		"rare readings": {isRunning: func(m int64) bool { return m%15 == 0 }, interval: 10, want: []int64{10, 40}},
 	} {
 		var habit Habit
 		var window Window
@@ -101,6 +108,9 @@ func TestAbsenceIsAStallUnlessItIsAHabit(t *testing.T) {
 				reading.Deliveries++
 				reading.AckFloor++
 				reading.LastDelivery = at(minute)
+			}
+			if minute%max(c.interval, 1) != 0 {
+				continue
 			}
 			if minute == c.restart {
 				habit = Habit{}
