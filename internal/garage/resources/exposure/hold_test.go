@@ -74,7 +74,7 @@ func TestServedHostnamesAndGatewaysAreReplacedInPlace(t *testing.T) {
 
 		setServed(live, both)
 
-		got, _ := json.Marshal(live)
+		got, _ := json.Marshal(live.DeepCopy()) // as a patch does
 		want, _ := json.Marshal(writer.Render(Route{Route: c.wanted, Hostnames: []string{"a.s3"}, Port: 3900}))
 		if diff := cmp.Diff(string(want), string(got)); diff != "" {
 			t.Errorf("%s: (-want +got)\n%s", name, diff)

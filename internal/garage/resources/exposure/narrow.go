@@ -82,13 +82,16 @@ func servedBy(live *unstructured.Unstructured) (route Route) {
 func setServed(live *unstructured.Unstructured, route Route) {
 	spec := live.Object["spec"].(fields)
 	if route.Ingress == nil {
-		spec["hostnames"] = route.Hostnames
-		spec["parentRefs"] = route.Gateway.ParentRefs
+		spec["hostnames"] = lists.Map(route.Hostnames, func(host string) any { return host })
+		spec["parentRefs"] = lists.Map(route.Gateway.ParentRefs, func(ref v1beta2.ParentReference) any {
+			converted, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(&ref) // it has only strings and a number
+			return converted
+		})
 		return
 	}
 
 	paths := spec["rules"].([]any)[0].(fields)["http"] // all rules have the same
-	spec["rules"] = lists.Map(route.Hostnames, func(host string) fields { return fields{"host": host, "http": paths} })
+	spec["rules"] = lists.Map(route.Hostnames, func(host string) any { return fields{"host": host, "http": paths} })
 }
 
 // intersect returns the running route with only the hostnames and Gateways that are also wanted, and whether it still
