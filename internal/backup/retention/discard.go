@@ -20,7 +20,13 @@ func Discarded(copies []Copy, policy task.Retention, folder string) (runs []stri
 	if last <= 0 {
 		return nil
 	}
-	applies := func(d task.Discard) bool { return covered[last].Run <= d.Until && d.Until <= covered[0].Run }
+	applies := func(d task.Discard) bool {
+		known := covered[last].Run
+		if d.Folder != folder { // a wildcard is no consent for an item that existed when the user gave it
+			known = covered[last-1].Run
+		}
+		return known <= d.Until && d.Until <= covered[0].Run
+	}
 	if !slices.ContainsFunc(discards, applies) {
 		return nil
 	}

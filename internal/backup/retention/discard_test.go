@@ -15,6 +15,7 @@ func TestDiscarded(t *testing.T) {
 	for title, c := range map[string]struct{ runs, folder, until, want string }{
 		"a vanished item":          {runs: "5 5? 5 -", folder: folder, until: "c", want: "abc"},
 		"all of its source":        {runs: "5 - -", folder: "streams/team/*", until: "c", want: "a"},
+		"lost after a wildcard":    {runs: "5 5 -", folder: "streams/team/*", until: "b"},
 		"an item that exists":      {runs: "5 5", folder: folder, until: "b"},
 		"an item that came back":   {runs: "5 - 5?", folder: folder, until: "b"},
 		"a later item of the name": {runs: "5 - 5 -", folder: folder, until: "b"},

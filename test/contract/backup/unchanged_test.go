@@ -209,6 +209,7 @@ func TestDiscardedCopiesLeaveBeforeTheyExpire(t *testing.T) {
 
 	p.nats = nil
 	p.expectVerifiedBackup(t, last)
+	prune.Retention.Released = "streams/app/*@" + runName(last) + ",buckets/main/source@" + runName(last)
 	expectSuccess(t, prune)
 
 	expectEqual(t, "files of the stream", p.files("BIG"), nil)
