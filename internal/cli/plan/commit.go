@@ -74,7 +74,7 @@ func (c commit) addIfReferable(manifest *unstructured.Unstructured, namespace st
 		c.add(typed)
 	case *corev1.Namespace:
 		typed.Namespace = ""
-		typed.UID = "planned" // these tell a new namespace from an earlier one of its name
+		typed.UID = "planned"                                // these tell a new namespace from an earlier one of its name
 		typed.CreationTimestamp = metav1.Now().Rfc3339Copy() // in seconds, as the API server has it
 		typed.Labels = merged(typed.Labels, map[string]string{corev1.LabelMetadataName: typed.Name})
 		c.add(typed)

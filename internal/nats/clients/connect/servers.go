@@ -20,8 +20,8 @@ func Servers(connection *natsv1beta1.NatsConnection) []string {
 	return lists.Map(connection.Spec.Servers, func(server string) string { return qualify(server, connection.Namespace) })
 }
 
-// ClustersAt returns, for each URL, the NatsCluster whose Service it would name. That resource may not exist. The key is
-// empty for a URL that names no Service. Short names must have been qualified, as by Servers.
+// ClustersAt returns, for each URL, the NatsCluster whose Service it would name. That resource may not exist. The key
+// is empty for a URL that names no Service. Short names must have been qualified, as by Servers.
 func ClustersAt(servers []string) []client.ObjectKey { return lists.Map(servers, clusterAt) }
 
 // ClusterOf returns the NatsCluster that a connection's first URL would name.

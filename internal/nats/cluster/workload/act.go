@@ -92,14 +92,18 @@ func Run(
 	}
 	result.Conflict = step.First(failure.Waits...)
 	result.IsNetworkApplied = result.IsNetworkApplied || (env.DryRun && len(certs.Waiting) == 0)
+	return result, awaitServers(plan, result.Certificates)
+}
 
-	if len(plan.Discard) > 0 || plan.Held.Blocks() {
-		return result, outcome.Retry(step.WhenBusy, "creating servers")
+// awaitServers stops the reconcile while servers are being created, or would restart without a certificate.
+func awaitServers(plan Plan, certs certificates.Result) outcome.Outcome {
+	switch {
+	case len(plan.Discard) > 0 || plan.Held.Blocks():
+		return outcome.Retry(step.WhenBusy, "creating servers")
+	case len(certs.Waiting) > 0:
+		return outcome.Retry(step.WhenUnsettled, certs.Waiting[0].Cause)
 	}
-	if waiting := result.Certificates.Waiting; len(waiting) > 0 { // do not restart servers while a certificate is missing
-		return result, outcome.Retry(step.WhenUnsettled, waiting[0].Cause)
-	}
-	return result, outcome.Continue()
+	return outcome.Continue()
 }
 
 // preventsServers reports whether the error keeps servers from being created, which could otherwise load a foreign
