@@ -3,12 +3,14 @@ package monitor
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
 )
@@ -86,7 +88,7 @@ func (m *Memory) syncRuns(env step.Env, snap observe.Snapshot, in verification.I
 			r.member.crashedRuns++
 			if r.member.crashedRuns > 1 {
 				const message = "The node stopped repeatedly. It may need more memory"
-				m.finishRun(env, snap, r, verify.Verdict{Result: common.Unverified, Message: message})
+				m.finishRun(env.Events, snap, r, verify.Verdict{Result: common.Unverified, Message: message}, in.Now)
 				continue
 			}
 		}
@@ -137,14 +139,16 @@ func (m *Memory) advanceRuns(ctx context.Context, env step.Env, snap observe.Sna
 	for i, r := range m.runs {
 		r.record = *verification.Progress(r.as(m.verification), r.Percent, 100).Current
 		if verdicts[i].Result != "" {
-			m.finishRun(env, snap, r, verdicts[i])
+			m.finishRun(env.Events, snap, r, verdicts[i], env.Clock.Now())
 		}
 	}
 	m.recordRuns()
 }
 
 // finishRun records the verdict. After any but Unverified, each block that the member lacks is in its resync queue.
-func (m *Memory) finishRun(env step.Env, snap observe.Snapshot, r *run, verdict verify.Verdict) {
+func (m *Memory) finishRun(
+	recorder events.Recorder, snap observe.Snapshot, r *run, verdict verify.Verdict, now time.Time,
+) {
 	n := r.member
 	if verdict.Result != common.Unverified {
 		n.recordRepaired()
@@ -153,13 +157,13 @@ func (m *Memory) finishRun(env step.Env, snap observe.Snapshot, r *run, verdict 
 	if verdict.Result == common.Verified && n.unreadable {
 		verdict = verify.Verdict{Result: common.Damaged, Message: "A scrub could not read a block: " + n.scrub.ReadError}
 	}
-	m.verification = verification.Finish(r.as(m.verification), verdict.Result, verdict.Message, env.Clock.Now())
+	m.verification = verification.Finish(r.as(m.verification), verdict.Result, verdict.Message, now)
 	m.dropRun(r)
 
 	note := n.node.Name() + " is " + string(verdict.Result) + ". " + verdict.Message
 	if verdict.Result == common.Verified {
-		env.Events.Action(snap.Cluster, n.node.GarageNode, "VerificationPassed", "Verify", note)
+		recorder.Action(snap.Cluster, n.node.GarageNode, "VerificationPassed", "Verify", note)
 	} else {
-		env.Events.Warning(snap.Cluster, n.node.GarageNode, "VerificationFailed", "Verify", note)
+		recorder.Warning(snap.Cluster, n.node.GarageNode, "VerificationFailed", "Verify", note)
 	}
 }

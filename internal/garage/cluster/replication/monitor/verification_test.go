@@ -229,7 +229,7 @@ func (s schedule) after(t *testing.T, delay time.Duration) string {
 }
 
 func (s schedule) finish(result common.VerificationResult) {
-	s.finishRun(s.env, s.snap, s.runs[0], verify.Verdict{Result: result})
+	s.finishRun(s.env.Events, s.snap, s.runs[0], verify.Verdict{Result: result}, s.env.Clock.Now())
 }
 
 func TestScheduleKeepsFinishedNodesAndYields(t *testing.T) {
