@@ -184,6 +184,10 @@ func TestEditThatWaitsForACertificateAddsNoAccess(t *testing.T) {
 	l.mustLogin(asUser("kept")).Close()
 	l.Expect(env.Get(l, "demo", &corev1.Service{}).Spec.Type).To(gomega.Equal(corev1.ServiceTypeClusterIP))
 
+	t.Log("The Service through which the servers find each other is still maintained.")
+	l.Delete("Service", "demo-headless")
+	l.Eventually(l.Exists).WithArguments("Service", "demo-headless").Should(gomega.BeTrue())
+
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.TLS = nil })
 
 	l.untilSteady("demo")
