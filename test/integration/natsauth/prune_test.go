@@ -118,6 +118,20 @@ func TestPrerequisiteOfLivingUsersReturnsAfterAnApplyOrGoesWithAConsent(t *testi
 	l.connect(0, shop)
 }
 
+func TestAccountWithStreamsNeedsConsentWhileTheControllersLoginIsDeleted(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	l.addStream(l.connect(0, l.credentials("orders-admin")), jetstream.FileStorage)
+	l.Delete(userKind, "auth-controller")
+	l.Eventually(l.Waits).WithArguments(operatorKind, "demo").
+		Should(gomega.ContainElement(gomega.HaveField("Gate", "AccountsAndUsersRevoked")))
+
+	l.Delete(accountKind, "orders")
+
+	l.awaitReady(accountKind, "orders", v1beta1.ReasonJetStreamDataRemains)
+}
+
 func TestApplyingAgainCancelsAnAccountsDeletionWithEveryTool(t *testing.T) {
 	for name, apply := range env.DeployTools {
 		t.Run(name, func(t *testing.T) {

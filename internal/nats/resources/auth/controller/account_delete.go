@@ -119,7 +119,7 @@ func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) 
 	if err := refs.Resolve(ctx, a.Client, a.Object, a.Operator(), &a.operator); err != nil {
 		return false, resource.IgnoreProblem(err)
 	}
-	if a.isRemovalRecorded() || a.isLeaving(ctx, &a.operator) {
+	if a.isRemovalRecorded() || a.isEnding(ctx, &a.operator) {
 		return false, nil
 	}
 	if displaced := a.refreshHolder(ctx); displaced {

@@ -196,6 +196,15 @@ func (r *shared) isLeaving(ctx context.Context, operator *v1beta1.NatsOperator) 
 	return len(r.listLeaving(ctx, operator)) > 0
 }
 
+// isEnding reports whether the NatsOperator is being deleted, or whether another prerequisite will soon be gone. One
+// that stays for its accounts and users can do so for days, and is no reason to hurry.
+func (r *shared) isEnding(ctx context.Context, operator *v1beta1.NatsOperator) bool {
+	return isDeleting(operator) || slices.ContainsFunc(r.listLeaving(ctx, operator), func(leaving client.Object) bool {
+		isBrief, _ := r.waitsBriefly(ctx, leaving, operator) // false after a failed read
+		return isBrief
+	})
+}
+
 // listLeaving returns the NatsOperator's prerequisites that are being deleted.
 func (r *shared) listLeaving(ctx context.Context, operator *v1beta1.NatsOperator) []client.Object {
 	var (
