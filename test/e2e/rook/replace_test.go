@@ -88,6 +88,11 @@ func (f fixture) cancelDuringDrain(id int) {
 
 func (f fixture) replaceHealthy(id int) {
 	before := f.state(id)
+	planned := f.env.NewTerminal(f.ctx, f.T, rookenv.Namespace).Run(fmt.Sprint("kubectl holdfast plan osd.", id))
+	if after := f.state(id); after != before || !strings.Contains(planned, "Drain") {
+		f.Errorf("plan printed %q and left %+v, want a drain and %+v", planned, after, before)
+	}
+
 	follow := f.openGuide(id)
 	follow("Replace a disk", "Swap the disk now")
 
