@@ -119,6 +119,9 @@ linters:
           pkg: ^time$
           msg: "wait for a condition or for the context instead"
         - pattern: ^print(ln)?$
+        - pattern: ^(builder\.TypedBuilder.*\.(Complete|Build)|controller\.New\w*)$
+          pkg: ^sigs\.k8s\.io/controller-runtime/pkg/(builder|controller)$
+          msg: "use fairqueue or leader.Complete, so that the controller acts only with the Lease"
     importas:
       no-unaliased: true
       alias:

@@ -109,7 +109,7 @@ func ByNamespace(options controller.Options) *Queue[reconcile.Request] {
 
 // Complete builds the queue's controller, in place of b.Complete. It can be called once.
 func (q *Queue[T]) Complete(b *builder.TypedBuilder[T], r reconcile.TypedReconciler[T]) error {
-	return b.WithOptions(q.controllerOptions()).Complete(leader.Only(r))
+	return leader.Complete(b.WithOptions(q.controllerOptions()), r)
 }
 
 // controllerOptions returns the options of a controller that uses the queue, and has the workers for all its reserves.

@@ -63,7 +63,7 @@ func TestPausedReconcileIsQueuedAgainAfterTheNextRenewal(t *testing.T) {
 		g := gomega.NewWithT(t)
 		l := newLock(&fakeLease{})
 		calls := 0
-		r := Only[reconcile.Request](reconcile.Func(func(context.Context, reconcile.Request) (reconcile.Result, error) {
+		r := only[reconcile.Request](reconcile.Func(func(context.Context, reconcile.Request) (reconcile.Result, error) {
 			calls++
 			return reconcile.Result{}, nil
 		}))

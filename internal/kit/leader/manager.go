@@ -116,7 +116,7 @@ func (m *electedManager) campaign(ctx context.Context) {
 func (m *electedManager) Elected() <-chan struct{} { return m.elected }
 
 // Add implements manager.Manager. A runnable that needs leader election starts with the first term, and keeps running
-// between terms. It must therefore change things only through Act or Only.
+// between terms. It must therefore change things only through Act or Complete.
 func (m *electedManager) Add(r manager.Runnable) error {
 	if optional, ok := r.(manager.LeaderElectionRunnable); ok && !optional.NeedLeaderElection() {
 		return m.Manager.Add(r)

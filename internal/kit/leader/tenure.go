@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
@@ -127,9 +128,14 @@ func Since(ctx context.Context, start time.Time) time.Time {
 	return start
 }
 
-// Only returns a reconciler that calls r only during a term. A reconcile that a pause has delayed or cancelled is
+// Complete builds a controller that reconciles only during a term. The linter forbids every other way to build one.
+func Complete[T comparable](b *builder.TypedBuilder[T], r reconcile.TypedReconciler[T]) error {
+	return b.Complete(only(r)) //nolint:forbidigo // the one permitted call
+}
+
+// only returns a reconciler that calls r only during a term. A reconcile that a pause has delayed or cancelled is
 // queued again without a backoff, and starts with its whole timeout.
-func Only[T comparable](r reconcile.TypedReconciler[T]) reconcile.TypedReconciler[T] {
+func only[T comparable](r reconcile.TypedReconciler[T]) reconcile.TypedReconciler[T] {
 	return reconcile.TypedFunc[T](func(ctx context.Context, request T) (result reconcile.Result, err error) {
 		completed := Act(ctx, func(ctx context.Context) { result, err = r.Reconcile(ctx, request) })
 		if !completed {

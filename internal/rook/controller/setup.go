@@ -100,11 +100,11 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options, 
 	})
 
 	options.ReconciliationTimeout = reconcileTimeout
-	return builder.ControllerManagedBy(mgr).Named("osd-replacement").WithOptions(options).
+	build := builder.ControllerManagedBy(mgr).Named("osd-replacement").WithOptions(options).
 		Watches(&appsv1.Deployment{}, byNamespace, builder.WithPredicates(predicate.Funcs{UpdateFunc: requestChanged})).
 		Watches(&corev1.ConfigMap{}, byNamespace).
-		Watches(&corev1.Node{}, byNamespace).
-		Complete(leader.Only[reconcile.Request](r))
+		Watches(&corev1.Node{}, byNamespace)
+	return leader.Complete[reconcile.Request](build, r)
 }
 
 // requestChanged ignores the controller's own status annotation, which changes throughout a drain.

@@ -27,11 +27,11 @@ import (
 // make server-side apply through v1beta2 depend on the webhook. The controller's own patch needs no conversion.
 func Setup(mgr manager.Manager, options controller.Options) error {
 	api := mgr.GetClient()
-	return builder.ControllerManagedBy(mgr).
+	build := builder.ControllerManagedBy(mgr).
 		Named("garagecluster-managedfields").
 		WithOptions(options).
-		For(&v1beta2.GarageCluster{}, builder.WithPredicates(predicate.NewPredicateFuncs(hasV1beta1Manager))).
-		Complete(leader.Only(reconcile.AsReconciler(api, migrator{api})))
+		For(&v1beta2.GarageCluster{}, builder.WithPredicates(predicate.NewPredicateFuncs(hasV1beta1Manager)))
+	return leader.Complete(build, reconcile.AsReconciler(api, migrator{api}))
 }
 
 type migrator struct{ api client.Client }
