@@ -20,8 +20,7 @@ func (p peers) connectWithout(subject string) *nats.Conn {
 	var permissions jwt.Permissions
 	permissions.Pub.Deny.Add(subject)
 	credentials := nats.UserCredentialBytes(p.operator.System.User("narrow", permissions))
-	conn := must.Return(nats.Connect(p.servers[0].Client, credentials, nats.ErrorHandler(
-		func(*nats.Conn, *nats.Subscription, error) {})))(p.T)
+	conn := must.Return(nats.Connect(p.servers[0].Client, credentials, nats.ErrorHandler(jswire.HandleError)))(p.T)
 	p.Cleanup(conn.Close)
 	return conn
 }

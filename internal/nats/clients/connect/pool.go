@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/login"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/safeconn"
 )
@@ -249,8 +250,7 @@ func (p *Pool) dial(ctx context.Context, key types.NamespacedName, settings logi
 		nats.PingInterval(pingInterval),
 		nats.DontRandomize(), // keeps the error of a failed attempt stable
 		nats.ClosedHandler(func(*nats.Conn) { p.notify(key) }),
-		// The default handler prints to standard error. Conn.LastError still returns these errors.
-		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
+		nats.ErrorHandler(jswire.HandleError),
 	)
 	var dialer nats.CustomDialer = &net.Dialer{Timeout: dialTimeout}
 	if p.Dialer != nil {

@@ -14,23 +14,19 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
-const (
-	// requestTimeout exceeds the four seconds that a cluster waits for offline streams when it builds a list.
-	requestTimeout = 10 * time.Second
-	// denialPeriod is how often an unanswered request checks whether the server has denied it.
-	denialPeriod = 50 * time.Millisecond
-)
+// requestTimeout exceeds the four seconds that a cluster waits for offline streams when it builds a list.
+const requestTimeout = 10 * time.Second
 
 // A Transport sends one request and returns the payload of the reply.
 type Transport func(ctx context.Context, subject string, body []byte) ([]byte, error)
 
-// Over returns a Transport that uses conn and explains missing replies.
+// Over returns a Transport that uses conn and explains missing replies. If conn has HandleError as its error handler, a
+// denied request ends at once.
 func Over(conn *nats.Conn) Transport {
 	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
 		ctx, cancel := latency.WithTimeout(ctx, requestTimeout)
@@ -52,19 +48,6 @@ func Over(conn *nats.Conn) Transport {
 		}
 		return nil, fmt.Errorf("no reply to %s: %w", subject, err)
 	}
-}
-
-// untilDenied returns a context that also ends at the next permission violation for subject, with that as its cause. A
-// server reports a violation to the connection, and leaves the request unanswered. The caller must end ctx.
-func untilDenied(ctx context.Context, conn *nats.Conn, subject string) context.Context {
-	ctx, deny := context.WithCancelCause(ctx)
-	earlier := conn.LastError() // the permissions may have changed since
-	go wait.Until(func() {
-		if last := conn.LastError(); isPublishDenied(last, subject) && !errors.Is(last, earlier) {
-			deny(last)
-		}
-	}, denialPeriod, ctx.Done())
-	return ctx
 }
 
 // InDomain returns a Transport that sends JetStream API requests to a domain. It returns t if domain is empty.
