@@ -1,29 +1,23 @@
 package controller
 
 import (
-	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
-	"github.com/holdfast-dev/holdfast/internal/backup/overwrite"
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
-	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -150,139 +144,6 @@ func (r *restore) step(ctx context.Context) error {
 	return r.inspect(ctx, job)
 }
 
-// inspect selects the run, and keeps its contents in a Secret, because they can be too large for the status.
-func (r *restore) inspect(ctx context.Context, job jobs.Spec) (err error) {
-	r.Status.Phase = v1alpha1.PhaseInspecting
-	r.Status.StartedAt = cmp.Or(r.Status.StartedAt, r.now())
-	spec := r.object.Spec
-	schedule := &v1alpha1.HoldfastBackupSchedule{}
-	if spec.ScheduleName != "" {
-		schedule, err = r.schedule(ctx, spec.ScheduleName)
-		if err != nil {
-			return err
-		}
-	}
-
-	job.Operation = task.Inspect
-	job.Complete = func(_ context.Context, t *task.Task) error {
-		t.Run = spec.Run
-		t.Moment = ptr.Deref(spec.Until, metav1.Time{}).Time
-		if t.Moment.IsZero() { // otherwise the time fixes the choice, and later runs are needed
-			t.Until = r.Status.Run
-		}
-		t.Choice = task.Choice(spec.Copies)
-		t.Writer = string(schedule.UID)
-		t.Search = searchOf(spec.ListObjects)
-		t.Wanted = wantedBy(spec)
-		switch {
-		case spec.ScheduleName != "": // a path, unlike a schedule's name, says whose backups the user wants
-			t.Clusters = admittedClusters(owner.Site{Cluster: r.ClusterID, Via: schedule})
-		case spec.Path == "":
-			t.Operation = task.List
-		case spec.DryRun && t.Search == nil:
-			t.ReportKey = make([]byte, reportKeyBytes)
-			_, _ = rand.Read(t.ReportKey) // it never fails
-		}
-		return nil
-	}
-
-	before := r.Status.DeepCopy()
-	result, err := r.run(ctx, job)
-	if result == nil {
-		return err
-	}
-	if refused := r.failIfRefused(result, schedule); refused {
-		return nil
-	}
-
-	for i, item := range result.Items { // the later phases then no longer depend on the schedule's sources
-		result.Items[i].Namespace = sources.NamespaceOf(item, schedule.Spec.Sources)
-	}
-	r.Status.Phase = v1alpha1.PhaseRunning
-	r.object.Status.Listing = convertListing(result.Listing)
-	result.Listing = task.Listing{}
-	r.choose(result)
-	if r.Status.Phase != v1alpha1.PhaseFailed {
-		err = r.keep(ctx, before.Job.Name, result)
-	}
-	if err != nil {
-		*r.Status = *before // the next reconcile reads the result again
-	}
-	return err
-}
-
-// keep stores the result of the Job that has inspected the destination.
-func (r *restore) keep(ctx context.Context, job string, result *task.Result) error {
-	if result.Sealed != nil {
-		if err := r.Unseal(ctx, job, result); err != nil {
-			return fmt.Errorf("reading the identities: %w", err)
-		}
-	}
-	r.object.Status.Folders = nil
-	for _, folder := range result.Folders[:min(len(result.Folders), v1alpha1.MaxItems)] {
-		r.object.Status.Folders = append(r.object.Status.Folders, fmt.Sprintf("%.256s", folder))
-	}
-
-	encoded, err := task.Encode(*result)
-	if err != nil {
-		return err
-	}
-	r.object.Status.ContentsSecretRef.Name = r.Name("run")
-	return r.Store(ctx, r.Metadata(r.Name("run"), task.Inspect), encoded)
-}
-
-// choose records the selected copies. It finishes the restore if it cannot or need not continue.
-func (r *restore) choose(found *task.Result) {
-	spec := r.object.Spec
-	if !spec.DryRun { // the plugin restores identities, with the user's own permissions
-		isIdentities := func(item task.Item) bool { return item.Kind == task.Secrets }
-		found.Items = slices.DeleteFunc(found.Items, isIdentities)
-		found.Missing = slices.DeleteFunc(found.Missing, isIdentities)
-	}
-
-	r.Status.Runs = convertRuns(found.Runs, v1alpha1.MaxRuns)
-	found.Missing = selectedAmong(spec, found.Missing)
-	r.recordItems(found.Items)
-	r.recordFailure(found)
-	_, selected, invalid := planRestore(spec, r.object.Namespace, found.Items)
-	doubted := lists.Filter(selected, func(item task.Item) bool { return item.Problem != "" })
-	switch {
-	case found.Failure != nil:
-		r.finish(false /* hasData */)
-	case spec.DryRun:
-		r.Status.Run = found.Run
-		r.finish(false /* hasData */)
-	case invalid != nil && len(found.Missing) > 0:
-		r.fail(v1alpha1.ReasonRunNotFound, "%s.", task.Problems(found.Missing))
-	case found.Run == "":
-		r.fail(v1alpha1.ReasonRunNotFound, "The destination has no verified copy in this folder.")
-	case invalid != nil:
-		r.fail(string(failure.Reason(invalid)), "%v", invalid)
-	case len(doubted) > 0:
-		r.recordItems(doubted)
-		r.fail(v1alpha1.ReasonRunAmbiguous, "Nothing was restored. %s. In the next restore, set spec.copies (--copies) to "+
-			"BeforeLoss or Newest, or spec.run (--run) to a run from before the loss that no rehearsal wrote.",
-			task.Problems(doubted))
-	default:
-		r.Status.Run = slices.MaxFunc(selected, func(a, b task.Item) int { return cmp.Compare(a.Run, b.Run) }).Run
-		r.recordItems(selected)
-	}
-}
-
-// contents returns the result of inspect, and the routes that follow from it.
-func (r *restore) contents(ctx context.Context) (task.Result, []route, error) {
-	var secret corev1.Secret
-	if err := r.Live.Get(ctx, client.ObjectKey{Namespace: r.object.Namespace, Name: r.Name("run")}, &secret); err != nil {
-		return task.Result{}, nil, err
-	}
-	found, err := task.Decode[task.Result](ctx, secret.Data[jobs.TaskKey])
-	if err != nil {
-		return found, nil, fmt.Errorf("reading Secret %s: %w", secret.Name, err)
-	}
-	routes, _, err := planRestore(r.object.Spec, r.object.Namespace, found.Items)
-	return found, routes, err
-}
-
 func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 	found, routes, err := r.contents(ctx)
 	if apierrors.IsNotFound(err) { // the Secret was deleted, or the status was restored without it
@@ -387,183 +248,4 @@ func (r *restore) awaitConsent() error {
 	r.Events.Discard(r.object, nil, "the overwrite was acknowledged", asked.Loss)
 	r.Status.Phase = v1alpha1.PhaseRunning
 	return nil
-}
-
-// addTargets completes the task. Only acknowledged conflicts may be overwritten.
-func (r *restore) addTargets(ctx context.Context, t *task.Task, routes []route) error {
-	t.Run = r.Status.Run
-	t.RestoreID = string(r.object.UID)
-	t.Resume = r.Status.Job.Interruptions > 0
-	if r.consent().Given() {
-		for _, c := range r.object.Status.Conflicts {
-			t.Accepted = append(t.Accepted, task.Item{
-				Kind: task.Kind(c.Kind), Source: c.Source, Name: c.Name, Effect: task.Effect(c.Effect), Entries: c.Entries,
-			})
-		}
-	}
-
-	for _, route := range routes {
-		for i, target := range route.targets {
-			item := task.Item{Kind: route.kind, Source: route.source, Name: target.As}
-			route.targets[i].Overwrite = overwrite.IsAcknowledged(t.Accepted, item)
-		}
-	}
-
-	r.filled = nil
-	if err := r.issueCredentials(ctx, t, routes); err != nil {
-		return err
-	}
-	return r.recordUnfinished(ctx)
-}
-
-// issueCredentials resolves every target before it issues any credential. One that is unavailable delays the others
-// only briefly.
-func (r *restore) issueCredentials(ctx context.Context, t *task.Task, routes []route) error {
-	issue := make([]func() error, len(routes))
-	problems := make([]error, len(routes))
-	isFatal := func(err error) bool {
-		transient := []string{v1alpha1.ReasonSourceNotReady, v1alpha1.ReasonJobPending}
-		isUnavailable := slices.Contains(transient, resource.ReasonOf(err)) && !sources.IsPreparing(err)
-		return err != nil && !isUnavailable
-	}
-
-	for i, route := range routes {
-		issue[i], problems[i] = r.resolve(ctx, t, route)
-		if isFatal(problems[i]) {
-			return problems[i]
-		}
-	}
-
-	for i, route := range routes {
-		if problems[i] == nil {
-			problems[i] = issue[i]()
-		}
-		err := problems[i]
-		if isFatal(err) {
-			return err
-		}
-		if err != nil {
-			all := task.Item{Kind: route.kind, Source: route.source, Name: task.Any}
-			t.Unavailable = append(t.Unavailable, all.Failed("%v", err))
-		}
-	}
-
-	if len(t.Unavailable) == len(routes) {
-		r.Status.Job.WaitingSince = nil
-		return cmp.Or(problems...)
-	}
-	return r.awaitRemaining(t)
-}
-
-// resolve checks that the route is permitted, and returns the function that adds it to the task.
-func (r *restore) resolve(ctx context.Context, t *task.Task, route route) (func() error, error) {
-	if route.kind == task.Stream {
-		return r.resolveAccount(ctx, t, route)
-	}
-	cluster, buckets, err := r.buckets(ctx, route)
-	if err != nil {
-		return nil, err
-	}
-
-	return func() (err error) {
-		var issued []task.Garage
-		if route.fillsBuckets() {
-			issued, err = cluster.FillingKeys(ctx, route.source, buckets)
-			r.filled = append(r.filled, cluster)
-		} else {
-			issued, err = cluster.JobKeys(ctx, route.source, buckets, true /* write */)
-		}
-		if err == nil && route.onlyMissing {
-			err = cluster.InspectUploads(ctx, issued, buckets, r.uploads)
-		}
-		if err == nil {
-			t.Garage = append(t.Garage, issued...)
-		}
-		return err
-	}, nil
-}
-
-func (r *restore) resolveAccount(ctx context.Context, t *task.Task, route route) (func() error, error) {
-	account, err := r.Account(ctx, route.to)
-	if err != nil {
-		return nil, err
-	}
-
-	site, err := sources.SiteOf(ctx, r.Live, account.Name, r.ClusterID)
-	if err != nil {
-		return nil, err
-	}
-
-	return func() error {
-		connection, err := r.Login(ctx, account, route.targets)
-		if err != nil {
-			return err
-		}
-		t.NATS = append(t.NATS, task.NATS{
-			Source: route.source, Connection: connection, Streams: route.targets, Clusters: admittedClusters(site),
-		})
-		return nil
-	}, nil
-}
-
-func (r *restore) buckets(ctx context.Context, route route) (*sources.Cluster, []sources.Bucket, error) {
-	cluster, err := r.Cluster(ctx, route.to)
-	if err != nil {
-		return nil, nil, err
-	}
-	buckets, err := cluster.Prepare(ctx, route.targets, route.rename)
-	return cluster, buckets, err
-}
-
-// restoreSettings completes the buckets that the Job has restored, and adds what they still lack to its result.
-func (r *restore) restoreSettings(ctx context.Context, routes []route, result *task.Result, runs []task.Run) error {
-	restored := map[string]*task.Item{}
-	for i, item := range result.Items {
-		restored[item.String()] = &result.Items[i]
-	}
-	began := func(run string) time.Time { return runOf(runs, run).Started }
-
-	for _, route := range routes {
-		itemOf := func(target task.Target) *task.Item {
-			return restored[task.Item{Kind: route.kind, Source: route.source, Name: target.Name}.String()]
-		}
-		route.targets = slices.DeleteFunc(route.targets, func(target task.Target) bool { return itemOf(target) == nil })
-		if !route.restoresSettings() || len(route.targets) == 0 {
-			continue
-		}
-		cluster, buckets, err := r.buckets(ctx, route)
-		if err != nil {
-			return err
-		}
-		shortfalls, err := cluster.RestoreSettings(ctx, buckets, began)
-		if err != nil {
-			return err
-		}
-
-		for i, shortfall := range shortfalls {
-			item := itemOf(buckets[i].Target)
-			if len(shortfall.Missing) > 0 {
-				result.Missing = append(result.Missing, item.Failed("it lacks %s", msgfmt.Names(shortfall.Missing)))
-			}
-			if len(shortfall.Withheld) > 0 {
-				item.Problem = "a Garage administrator must bring back, unless it was withdrawn, " +
-					msgfmt.Clauses(shortfall.Withheld)
-			}
-		}
-	}
-
-	if result.Failure == nil && len(result.Missing) > 0 {
-		result.Failure = &task.Failure{Reason: task.Differs, Message: task.Problems(result.Missing)}
-	}
-	return nil
-}
-
-// warnOfWithheld emits an event about the restored items that have a problem, and moves them to the front, because
-// the status lists only the first items.
-func (r *restore) warnOfWithheld(items []task.Item) []task.Item {
-	withheld := lists.Filter(items, func(item task.Item) bool { return item.Problem != "" })
-	if len(withheld) > 0 {
-		r.Events.Warning(r.object, nil, "AccessNotRestored", string(task.Restore), task.Problems(withheld))
-	}
-	return append(withheld, lists.Filter(items, func(item task.Item) bool { return item.Problem == "" })...)
 }

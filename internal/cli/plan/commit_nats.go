@@ -1,0 +1,87 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
+)
+
+// HasStream implements the Commit of the JetStream controller.
+func (c commit) HasStream(connection client.ObjectKey, name string) bool {
+	return c.taken[claim{noun: "stream", name: name, server: connection}] != ""
+}
+
+// CreatesAccount implements the Commit of the JetStream controller.
+func (c commit) CreatesAccount(ctx context.Context, key client.ObjectKey) bool {
+	connection := &natsv1beta1.NatsConnection{}
+	if len(c.objects) == 0 {
+		return false
+	}
+	if _, err := c.get(ctx, key, connection); err != nil || c.checkUnedited(connection) != nil {
+		return false
+	}
+
+	for _, cluster := range connect.ClustersAt(connect.Servers(connection)) {
+		if c.creates(ctx, cluster, &natscluster.NatsCluster{}) {
+			return true
+		}
+	}
+
+	credentials := connection.Spec.Credentials.SecretKeyRef.Name
+	for _, object := range c.objects {
+		user, isUser := object.(*natsauth.NatsUser)
+		if !isUser || credentials == "" || user.Namespace != key.Namespace || keys.CredentialsOf(user).Name != credentials {
+			continue
+		}
+
+		ref := user.Spec.AccountRef
+		account := client.ObjectKey{Namespace: ref.NamespaceFrom(user.Namespace), Name: ref.Name}
+		planned := &natsauth.NatsAccount{}
+		isNew := c.creates(ctx, account, planned)
+		adoptsAccount := planned.Spec.Keys != nil || planned.Spec.PublicKey != ""
+		return isNew && !adoptsAccount
+	}
+	return false
+}
+
+// checkMayDial returns an error if a new NatsConnection would send a stored Secret to anything but a NatsCluster of its
+// namespace. A plan runs before its manifests are reviewed.
+func (c commit) checkMayDial(ctx context.Context, connection *natsv1beta1.NatsConnection) error {
+	isOwnCluster := func(cluster client.ObjectKey) bool {
+		if cluster.Namespace != connection.Namespace {
+			return false
+		}
+		err := c.live.Get(ctx, cluster, &natscluster.NatsCluster{})
+		return err == nil
+	}
+	if lists.All(connect.ClustersAt(connect.Servers(connection)), isOwnCluster) {
+		return nil
+	}
+
+	spec := connection.Spec
+	for _, name := range []string{
+		spec.Credentials.SecretKeyRef.Name, spec.NKey.SecretKeyRef.Name, spec.Password.SecretKeyRef.Name,
+		spec.Token.SecretKeyRef.Name, spec.TLS.ClientCertificate.SecretRef.Name,
+	} {
+		if name == "" {
+			continue
+		}
+
+		err := c.live.Get(ctx, client.ObjectKey{Namespace: connection.Namespace, Name: name}, &corev1.Secret{})
+		if !apierrors.IsNotFound(err) {
+			return fmt.Errorf("NatsConnection %s is new, and plan does not send Secret %s to servers outside its namespace",
+				connection.Name, name)
+		}
+	}
+	return nil
+}
