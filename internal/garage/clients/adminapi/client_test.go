@@ -635,14 +635,13 @@ func TestDialTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = last.Close() })
-	begun := time.Now()
 
 	err = calls["ApplyClusterLayout"](t.Context(), client(t, "http://"+address, nil))
 	if diff := cmp.Diff(fault{Class: Unavailable}, faultOf(t, err)); diff != "" {
 		t.Errorf("%v\n%s", err, diff)
 	}
-	if waited := time.Since(begun); waited < dialTimeout || waited > quickTimeout/2 {
-		t.Errorf("the call took %s", waited)
+	if !strings.HasSuffix(err.Error(), "dial tcp "+address+": i/o timeout") {
+		t.Errorf("error = %v, want the timeout of the dial", err)
 	}
 }
 

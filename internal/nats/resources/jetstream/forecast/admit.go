@@ -52,7 +52,7 @@ func (v view) putStream(ctx context.Context, name string, desired config.Config)
 		return nil, err
 	}
 
-	// An update that takes nothing from the account is not unknown because the account is.
+	// If the account cannot be read, an update can still be judged, unless it needs other subjects or more storage.
 	err = v.admitStream(ctx, current, accepted)
 	if IsRefusal(err) || (err != nil && changes(current, accepted, "subjects", "max_bytes", "num_replicas")) {
 		return nil, err
