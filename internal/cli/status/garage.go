@@ -206,6 +206,10 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 
 // setRetirement describes a site that leaves its federation. Its nodes leave the S3 Service at the start.
 func (c *Cluster) setRetirement(retirement *v1beta2.SiteRetirement) {
+	for i, m := range c.Members {
+		c.Members[i].mayFail = m.mayFail || (m.Pod != nil && !isStuck(m.Pod))
+	}
+
 	if retirement.CompletedAt == nil {
 		c.Health = Changing
 		c.Summary = "the site is retiring, so clients must use another site"

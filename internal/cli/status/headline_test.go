@@ -115,6 +115,13 @@ func TestRetiredSiteCanBeDeleted(t *testing.T) {
 	}), "Retired", "it can be deleted", "!Unknown", "!clients can")
 }
 
+func TestUnreadyNodeOfARetiringSiteHasNotFailed(t *testing.T) {
+	expectStatus(t, "garage", withLast(garageIn(nil, up, down), func(c *v1beta2.GarageCluster) {
+		c.Annotations = map[string]string{v1beta2.AnnotationDrain: "true"}
+		c.Status.SiteRetirement = &v1beta2.SiteRetirement{}
+	}), "the site is retiring", "!To find out why")
+}
+
 func TestStreamWithoutItsOnlyServerIsUnavailable(t *testing.T) {
 	for reason, message := range map[string]string{
 		nats.ReasonServersSilent:  "demo-2 does not answer",
