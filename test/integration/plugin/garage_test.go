@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
+	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -48,10 +49,14 @@ func (f *fixture) startAnyGarage(replicas, factor int) string {
 
 // startGarageOperator is startGarage without applying the manifest. The operator also watches the tenants.
 func (f *fixture) startGarageOperator(replicas, factor int, tenants ...string) string {
+	return f.startGarageOperatorOn(fastclock.Clock{}, replicas, factor, tenants...)
+}
+
+func (f *fixture) startGarageOperatorOn(now clock.PassiveClock, replicas, factor int, tenants ...string) string {
 	f.startNodes(kubelet.DefaultGarageFromEnv(f.TB))
 	f.install("holdfast-garage", "controller.image.repository=a,controller.garageImage="+garageImage)
 	operator := garageenv.NewProgram(f.TB, "--default-garage-image="+garageImage, "--operator-image=a")
-	operator.Clusters.Clock = fastclock.Clock{}
+	operator.Clusters.Clock = now
 	garageenv.Run(&f.Fixture, operator, append(tenants, f.Namespace)...)
 	f.CreateSecret("token", map[string]string{"admin-token": realgarage.Token})
 	return manifest("GarageCluster", "garage", fmt.Sprintf(`replication: {factor: %d}, network: {rpcTimeout: 10s},
@@ -125,7 +130,7 @@ func TestPlanPredictsTheRefusalOfAFormerTeamsBucket(t *testing.T) {
 	tier.FullOnly(t)
 	f := newFixture(t)
 	team := f.In(f.Env.Namespace(t))
-	f.Must(f.apply(f.startGarageOperator(1, 1, team.Namespace)))
+	f.Must(f.apply(f.startGarageOperatorOn(clock.RealClock{}, 1, 1, team.Namespace))) // markers have its time
 	f.awaitIdle("garage")
 	grant := manifest("GarageReferenceGrant", "team",
 		"from: [{kind: GarageBucket, namespace: "+team.Namespace+"}], to: [{kind: GarageCluster}]")
