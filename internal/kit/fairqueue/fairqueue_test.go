@@ -41,7 +41,7 @@ func run(ctx context.Context, t *testing.T, q *Queue[string], r reconcile.TypedF
 	options := q.controllerOptions()
 	options.Reconciler = r
 	options.SkipNameValidation = new(true)
-	built, err := controller.NewTypedUnmanaged(t.Name(), options)
+	built, err := controller.NewTypedUnmanaged(t.Name(), options) //nolint:forbidigo // it has no manager
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -88,6 +88,7 @@ func (f fixture) cancelDuringDrain(id int) {
 
 func (f fixture) replaceHealthy(id int) {
 	before := f.state(id)
+	f.kubectl("label pod client app=rook-ceph-tools") // the plugin queries Ceph through the toolbox
 	planned := f.env.NewTerminal(f.ctx, f.T, rookenv.Namespace).Run(fmt.Sprint("kubectl holdfast plan osd.", id))
 	if after := f.state(id); after != before || !strings.Contains(planned, "Drain") {
 		f.Errorf("plan printed %q and left %+v, want a drain and %+v", planned, after, before)

@@ -12,8 +12,8 @@ import (
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	"k8s.io/utils/clock"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -47,11 +47,12 @@ func (f *fixture) startAnyGarage(replicas, factor int) string {
 	return text
 }
 
-// startGarageOperator is startGarage without applying the manifest. The operator also watches the tenants.
-func (f *fixture) startGarageOperator(replicas, factor int, tenants ...string) string {
-	return f.startGarageOperatorOn(fastclock.Clock{}, replicas, factor, tenants...)
+// startGarageOperator is startGarage without applying the manifest.
+func (f *fixture) startGarageOperator(replicas, factor int) string {
+	return f.startGarageOperatorOn(fastclock.Clock{}, replicas, factor)
 }
 
+// startGarageOperatorOn is startGarageOperator with another clock. The operator also watches the tenants.
 func (f *fixture) startGarageOperatorOn(now clock.PassiveClock, replicas, factor int, tenants ...string) string {
 	f.startNodes(kubelet.DefaultGarageFromEnv(f.TB))
 	f.install("holdfast-garage", "controller.image.repository=a,controller.garageImage="+garageImage)
