@@ -23,14 +23,16 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
-// BenchmarkIdleConsumers measures what it costs to watch 5,000 consumers for failures, over one resync period. A second
-// server has the same consumers, and gets only the lists that drift correction needs anyway. HOLDFAST_BENCH_PERCENT
-// scales the number.
+// BenchmarkIdleConsumers measures what it costs to watch 5,000 consumers for failures, over four resync periods.
+// A second server has the same consumers, and gets only the lists that drift correction needs anyway.
+// HOLDFAST_BENCH_PERCENT scales the number.
 func BenchmarkIdleConsumers(b *testing.B) {
 	const (
 		streams = 10
 		// period is the shortest at which the controller would check a few consumers between two resyncs.
 		period = 2 * time.Minute
+		// periods evens out the servers' garbage collections, each of which costs a good part of one period's work.
+		periods = 4
 	)
 	percent := must.Return(strconv.Atoi(cmp.Or(os.Getenv("HOLDFAST_BENCH_PERCENT"), "100")))(b)
 	count := 5000 * percent / 100
@@ -60,15 +62,17 @@ func BenchmarkIdleConsumers(b *testing.B) {
 	var watchedCPU, bareCPU time.Duration
 	var requests int
 	c := l.measure(func() {
-		end := time.Now().Add(period)
+		start := time.Now()
 		requests = -l.messages[0]()
 		watchedCPU = -cpuTime(l.servers[:1])
 		bareCPU = -cpuTime(l.servers[1:])
-		for i := range streams {
-			bare.listConsumers(nameOf("stream", i))
+		for elapsed := period; elapsed <= periods*period; elapsed += period {
+			for i := range streams {
+				bare.listConsumers(nameOf("stream", i))
+			}
+			l.Eventually(time.Now).WithPolling(time.Second).Should(gomega.BeTemporally(">", start.Add(elapsed)))
 		}
 
-		l.Eventually(time.Now).WithPolling(time.Second).Should(gomega.BeTemporally(">", end))
 		requests += l.messages[0]()
 		watchedCPU += cpuTime(l.servers[:1])
 		bareCPU += cpuTime(l.servers[1:])
