@@ -213,7 +213,7 @@ func create(
 func keepShared(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, shared []client.Object) error {
 	var errs []error
 	for _, object := range shared {
-		if controlsAccess(object) {
+		if controlsAccess(cluster, object) {
 			errs = append(errs, env.Applier.ReclaimName(ctx, cluster, object))
 		} else {
 			errs = append(errs, env.Apply(ctx, cluster, object))
@@ -222,10 +222,11 @@ func keepShared(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster,
 	return errors.Join(errs...)
 }
 
-// controlsAccess reports whether the object is a NetworkPolicy, or a Service for clients outside Kubernetes.
-func controlsAccess(object client.Object) bool {
+// controlsAccess reports whether the object is a NetworkPolicy, or a Service that spec.service can expose, be it only
+// through an annotation.
+func controlsAccess(cluster *v1beta1.NatsCluster, object client.Object) bool {
 	if service, isService := object.(*corev1.Service); isService {
-		return service.Spec.Type == corev1.ServiceTypeLoadBalancer || service.Spec.Type == corev1.ServiceTypeNodePort
+		return service.Spec.ClusterIP != corev1.ClusterIPNone && cluster.Spec.Service != nil
 	}
 	return object.GetObjectKind().GroupVersionKind().Kind == "NetworkPolicy"
 }
