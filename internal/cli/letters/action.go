@@ -129,7 +129,8 @@ func (c *Consumer) Skip(ctx context.Context, sequence uint64) (*Action, error) {
 }
 
 func (c *Consumer) oldestUnacknowledged(ctx context.Context) (*jsapi.Message, error) {
-	oldest, err := c.api.FirstMatch(ctx, c.info.AckFloor.Sequence+1, jsapi.FiltersOf(c.info.Config))
+	reading := progress.Read(c.info)
+	oldest, err := c.api.FirstMatch(ctx, reading.FirstCandidate(), jsapi.FiltersOf(c.info.Config))
 	if err != nil {
 		return nil, err
 	}
@@ -137,9 +138,9 @@ func (c *Consumer) oldestUnacknowledged(ctx context.Context) (*jsapi.Message, er
 		return nil, fmt.Errorf("%w: consumer %s awaits no acknowledgement, so no message blocks it",
 			operate.ErrRefused, c.names.Consumer)
 	}
-	if !progress.Read(c.info).IsUnprocessed(progress.Signed(oldest.Sequence)) {
-		return nil, fmt.Errorf("%w: the server may have given up message %d already, and does not report which message "+
-			"is unacknowledged; to make it give up a failing message sooner, set a low spec.maxDeliver",
+	if !reading.IsUnprocessed(progress.Signed(oldest.Sequence)) {
+		return nil, fmt.Errorf("%w: the server may have given up or left out message %d, and does not report which "+
+			"message is unacknowledged; to make it give up a failing message sooner, set a low spec.maxDeliver",
 			operate.ErrRefused, oldest.Sequence)
 	}
 	return oldest, nil

@@ -261,6 +261,35 @@ func TestStatusNamesAPoisonMessageAndSkipAffectsOnlyThat(t *testing.T) {
 	b.Await("NatsConsumer", "billing", "Failing", natsjetstream.ReasonMessagesGivenUp)
 }
 
+func TestMessageThatTheStreamReplacesIsNoFailure(t *testing.T) {
+	tier.Exhaustive(t)
+	b := startBilling(t, billingOptions{stream: "maxMsgsPerSubject: 1", consumer: "deadLetters: {}"})
+	b.ok(b.js.Publish(t.Context(), "orders.new", []byte("old")))
+	b.next()
+
+	b.ok(b.js.Publish(t.Context(), "orders.new", []byte("new")))
+
+	b.Eventually(b.status).Should(gomega.HaveField("DeadLetters.Messages", gomega.BeEquivalentTo(1)))
+	b.Expect(b.status().GivenUp.Messages).To(gomega.BeZero())
+}
+
+func TestSkipIgnoresAMessageThatTheConsumerLeavesOut(t *testing.T) {
+	tier.Exhaustive(t)
+	b := startBilling(t, billingOptions{})
+	b.Delete("NatsConsumer", "billing")
+	b.AwaitGone("NatsConsumer", "billing")
+	for _, subject := range []string{"orders.a", "orders.b", "orders.b"} {
+		b.ok(b.js.Publish(t.Context(), subject, nil))
+	}
+	b.createConsumer(`deliverPolicy: LastPerSubject, filterSubject: "orders.>", maxAckPending: 1`)
+	b.Must(b.next().DoubleAck(t.Context()))
+	b.next()
+
+	b.expect("dead-letters skip billing 3 --yes", 0, "Skipped 1 message")
+
+	b.Expect(b.work()).To(gomega.BeEmpty())
+}
+
 func TestSkipTerminatesOnlyTheOldestMessage(t *testing.T) {
 	for _, policy := range []string{"Explicit", "All"} {
 		t.Run(policy, func(t *testing.T) {

@@ -32,8 +32,8 @@ var (
 type consumerState struct {
 	window progress.Window
 	habit  progress.Habit
-	// firstLetter caches the first entry of the dead letters.
-	firstLetter deadletters.Entry
+	// firstLetter and lastLetter cache those entries of the dead letters.
+	firstLetter, lastLetter deadletters.Entry
 	// reported is the source of the metrics.
 	reported v1beta1.ConsumerStatus
 }
@@ -123,8 +123,12 @@ func (s *session) inspectConsumer(ctx context.Context) error {
 	*status = progress.CountGivenUp(*status, s.seen.reading, heard, now)
 	list, err := s.syncDeadLetters(ctx)
 	if list != nil {
+		s.readEnds(ctx, list, &state)
 		listed := progress.Listed{
-			Messages: list.State.Messages, LastTime: list.State.LastTime, Oldest: s.readOldestLetter(ctx, list, &state),
+			Messages:        list.State.Messages,
+			Oldest:          progress.Signed(state.firstLetter.Sequence),
+			LastTime:        list.State.LastTime,
+			EndsWithRemoval: state.lastLetter.IsRemoval(),
 		}
 		status.GivenUp = listed.GivenUp(before, status.GivenUp, heard)
 	}
@@ -152,7 +156,7 @@ func (s *session) inspectStall(ctx context.Context, state *consumerState, now ti
 
 	stall := state.window.Stall(last, reading, now)
 	if stall.Reason != "" && !stall.Since.Equal(last.Since) {
-		oldest, _ := s.api.FirstMatch(ctx, uint64(reading.FloorSequence)+1, s.seen.filters) // it needs a permission
+		oldest, _ := s.api.FirstMatch(ctx, reading.FirstCandidate(), s.seen.filters) // it needs a permission
 		if oldest != nil {
 			stall.OldestSequence = progress.Signed(oldest.Sequence)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
@@ -15,7 +16,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/deadletters"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/forecast"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/progress"
 )
 
 const causeShorterList = "spec.deadLetters.maxMessages is lowered"
@@ -61,16 +61,23 @@ func (s *session) syncDeadLetters(ctx context.Context) (*jsapi.Info, error) {
 	return list, nil
 }
 
-// readOldestLetter returns the sequence in the list's first entry, or 0. It reads each entry once.
-func (s *session) readOldestLetter(ctx context.Context, list *jsapi.Info, state *consumerState) int64 {
-	if list.State.Messages > 0 && !state.firstLetter.Time.Equal(list.State.FirstTime) {
-		state.firstLetter = deadletters.Entry{Time: list.State.FirstTime}
-		api := jsapi.Client{Transport: s.api.Transport, Stream: list.Name()}
-		if first, _ := api.Message(ctx, list.State.FirstSeq); first != nil { // the user may lack the permission
-			state.firstLetter.Sequence = deadletters.Parse(first).Sequence
+// readEnds updates the first and the last entry of the list in state. It reads each entry once.
+func (s *session) readEnds(ctx context.Context, list *jsapi.Info, state *consumerState) {
+	api := jsapi.Client{Transport: s.api.Transport, Stream: list.Name()}
+	update := func(entry *deadletters.Entry, position uint64, stored time.Time) {
+		if list.State.Messages <= 0 || (entry.Position == position && entry.Time.Equal(stored)) {
+			return
 		}
+		*entry = deadletters.Entry{}
+		if message, _ := api.Message(ctx, position); message != nil { // the user may lack the permission
+			*entry = deadletters.Parse(message)
+		}
+		entry.Position = position
+		entry.Time = stored
 	}
-	return progress.Signed(state.firstLetter.Sequence)
+
+	update(&state.firstLetter, list.State.FirstSeq, list.State.FirstTime)
+	update(&state.lastLetter, list.State.LastSeq, list.State.LastTime)
 }
 
 // ensureList creates or updates the list, and returns it.

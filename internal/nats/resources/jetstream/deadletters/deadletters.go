@@ -102,6 +102,12 @@ type Entry struct {
 	Domain string `json:"domain"`
 }
 
+// IsRemoval reports whether the stream removed the message before it was acknowledged. That is no failure of the
+// application, and is usual in a stream that keeps only the last message of each subject.
+func (e Entry) IsRemoval() bool {
+	return e.Reason == "Message deleted by stream limits" || e.Reason == "Unacknowledged message was deleted"
+}
+
 // Parse returns the entry in a message of a list. Any client of the account can publish one, so it can be invalid.
 func Parse(message *jsapi.Message) Entry {
 	var entry Entry

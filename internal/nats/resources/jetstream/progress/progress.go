@@ -40,6 +40,9 @@ type Reading struct {
 	LastAck, LastDelivery time.Time
 	// HasClient is true if a client is waiting for messages.
 	HasClient, IsPaused bool
+	// SkipsMessages is true if the consumer leaves out some that match its filters. IsSerial is true if it delivers one
+	// message at a time.
+	SkipsMessages, IsSerial bool
 	// MaxDeliver limits the attempts per message, unless it is 0.
 	MaxDeliver int64
 	// Timers is how long the consumer's own settings can explain a lack of acknowledgements.
@@ -68,6 +71,8 @@ func Read(consumer *jsapi.Info) Reading {
 		LastDelivery:      consumer.Delivered.LastActive,
 		HasClient:         consumer.NumWaiting > 0 || consumer.PushBound,
 		IsPaused:          consumer.Paused,
+		SkipsMessages:     consumer.Config.Text("deliver_policy") == "last_per_subject",
+		IsSerial:          consumer.Config.Int("max_ack_pending") == 1,
 		MaxDeliver:        max(consumer.Config.Int("max_deliver"), 0),
 		Timers:            timers,
 	}
@@ -79,7 +84,15 @@ func Signed(counter uint64) int64 { return max(int64(counter), 0) }
 // Backlog returns the number of messages that the consumer has yet to process.
 func (r Reading) Backlog() int64 { return r.Pending + r.Unacknowledged }
 
-// IsUnprocessed reports whether the consumer certainly still waits for first, its first message after FloorSequence.
+// FirstCandidate returns the lowest stream sequence that the oldest unprocessed message can have.
+func (r Reading) FirstCandidate() uint64 {
+	if r.SkipsMessages && r.IsSerial && r.Unacknowledged == 1 {
+		return uint64(r.DeliveredSequence)
+	}
+	return uint64(r.FloorSequence) + 1
+}
+
+// IsUnprocessed reports whether the consumer certainly still waits for first, its first message from FirstCandidate on.
 // Giving up a message does not move the floor that the server reports, so first can be a dead letter instead.
 func (r Reading) IsUnprocessed(first int64) bool {
 	isOnlyCandidate := first == r.DeliveredSequence && r.Unacknowledged > 0
@@ -89,7 +102,7 @@ func (r Reading) IsUnprocessed(first int64) bool {
 
 	hadAllAttempts := r.MaxDeliver > 0 && r.Deliveries-r.AckFloor >= r.MaxDeliver
 	hasGivenUp := r.Redelivered > r.Unacknowledged // maxDeliver may have been raised since
-	return !hadAllAttempts && !hasGivenUp
+	return !hadAllAttempts && !hasGivenUp && !r.SkipsMessages
 }
 
 // A Window is a period in which a consumer has had a backlog and has acknowledged nothing. The zero value is none.
@@ -144,7 +157,8 @@ func (w Window) Stall(last v1beta1.Stall, r Reading, now time.Time) v1beta1.Stal
 // Suspicion returns why the consumer will count as stalled, and from when. The reason is empty if nothing is wrong.
 func (w Window) Suspicion(r Reading) (v1beta1.StallReason, time.Time) {
 	after := func(patience time.Duration) time.Time { return w.Since.Add(max(patience, r.Timers)) }
-	isRetrying := r.Redelivered > 0 && r.Unacknowledged > 0 && r.Deliveries > w.First.Deliveries
+	firstAttempts := max(r.Unacknowledged-w.First.Unacknowledged, 0)
+	isRetrying := r.Redelivered > 0 && r.Unacknowledged > 0 && r.Deliveries-w.First.Deliveries > firstAttempts
 	switch {
 	case w.Since.IsZero():
 		return "", time.Time{}

@@ -32,6 +32,13 @@ func TestStall(t *testing.T) {
 			reading:    func(int64) Reading { return Reading{Pending: 9, Unacknowledged: 1, Redelivered: 1, HasClient: true} },
 			wantMinute: never,
 		},
+		"two long jobs after a message was given up": {
+			reading: func(m int64) Reading {
+				jobs := min(1+m/2, 2)
+				return Reading{Unacknowledged: jobs, Redelivered: 1, Deliveries: 5 + jobs, HasClient: true}
+			},
+			wantMinute: never,
+		},
 		"one message fails while the others pass": {
 			reading: func(m int64) Reading {
 				return Reading{Pending: 9, Unacknowledged: 1, Redelivered: 1, Deliveries: 9 * m, LastAck: at(m)}
