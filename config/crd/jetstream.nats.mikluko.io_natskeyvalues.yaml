@@ -698,8 +698,8 @@ spec:
                     type: integer
                   pauseMinutes:
                     description: |-
-                      pauseMinutes is how long the application was last absent, if it comes and goes. A missing client then counts as a
-                      stall only after twice that time.
+                      pauseMinutes is the shorter of the application's last two absences, if it comes and goes. A missing client then
+                      counts as a stall only after twice that time.
                     format: int32
                     maximum: 2147483647
                     minimum: 1

@@ -15,8 +15,8 @@ type ConsumerStatus struct {
 	// stall is set while the consumer has a backlog and acknowledges nothing.
 	// +optional
 	Stall Stall `json:"stall,omitzero"`
-	// pauseMinutes is how long the application was last absent, if it comes and goes. A missing client then counts as a
-	// stall only after twice that time.
+	// pauseMinutes is the shorter of the application's last two absences, if it comes and goes. A missing client then
+	// counts as a stall only after twice that time.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	PauseMinutes int32 `json:"pauseMinutes,omitempty"`
