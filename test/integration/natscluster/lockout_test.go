@@ -173,7 +173,9 @@ func TestEditThatWaitsForACertificateAddsNoAccess(t *testing.T) {
 
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
 		s.StaticAuth = l.staticAuth(`users: [` + userNamed("kept", "") + `, ` + userNamed("new", "") + `]`)
-		s.Service = &v1beta1.ServiceTemplate{Type: corev1.ServiceTypeLoadBalancer}
+		s.Service = &v1beta1.ServiceTemplate{
+			Type: corev1.ServiceTypeLoadBalancer, Annotations: map[string]string{"example.com/expose": "true"},
+		}
 		s.TLS = &v1beta1.ListenerTLS{SecretRef: common.SecretReference{Name: "missing"}}
 	})
 
@@ -184,9 +186,16 @@ func TestEditThatWaitsForACertificateAddsNoAccess(t *testing.T) {
 	l.mustLogin(asUser("kept")).Close()
 	l.Expect(env.Get(l, "demo", &corev1.Service{}).Spec.Type).To(gomega.Equal(corev1.ServiceTypeClusterIP))
 
-	t.Log("The Service through which the servers find each other is still maintained.")
-	l.Delete("Service", "demo-headless")
-	l.Eventually(l.Exists).WithArguments("Service", "demo-headless").Should(gomega.BeTrue())
+	t.Log("A deleted Service returns, and is not exposed either.")
+	for _, name := range []string{"demo-headless", "demo"} {
+		l.Expect(env.Get(l, name, &corev1.Service{}).Annotations).NotTo(gomega.HaveKey("example.com/expose"))
+		l.Delete("Service", name)
+		l.Eventually(l.Exists).WithArguments("Service", name).Should(gomega.BeTrue())
+
+		returned := env.Get(l, name, &corev1.Service{})
+		l.Expect(returned.Spec.Type).To(gomega.Equal(corev1.ServiceTypeClusterIP))
+		l.Expect(returned.Annotations).NotTo(gomega.HaveKey("example.com/expose"))
+	}
 
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.TLS = nil })
 

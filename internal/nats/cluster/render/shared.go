@@ -52,6 +52,11 @@ func clientService(p plan) *corev1.Service {
 	return service
 }
 
+// InternalService returns the client Service with only the client port, and without the settings of spec.service.
+func InternalService(cluster *v1beta1.NatsCluster) *corev1.Service {
+	return serviceFrom(plan{cluster: cluster}, cluster.Name, nil, servicePort(nameClient, PortClient))
+}
+
 // headlessService provides the Pods' DNS names. It publishes unready addresses, because a server becomes ready only
 // after it has reached its peers.
 func headlessService(p plan) *corev1.Service {

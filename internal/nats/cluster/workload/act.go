@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -206,29 +205,6 @@ func create(
 
 	env.Events.Action(cluster, wanted.StatefulSet, "ServerCreated", "Create", "Created server "+wanted.Name)
 	return nil
-}
-
-// keepShared is applyShared for an edit that waits. It only checks the ownership of the objects that could admit new
-// clients.
-func keepShared(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, shared []client.Object) error {
-	var errs []error
-	for _, object := range shared {
-		if controlsAccess(cluster, object) {
-			errs = append(errs, env.Applier.ReclaimName(ctx, cluster, object))
-		} else {
-			errs = append(errs, env.Apply(ctx, cluster, object))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// controlsAccess reports whether the object is a NetworkPolicy, or a Service that spec.service can expose, be it only
-// through an annotation.
-func controlsAccess(cluster *v1beta1.NatsCluster, object client.Object) bool {
-	if service, isService := object.(*corev1.Service); isService {
-		return service.Spec.ClusterIP != corev1.ClusterIPNone && cluster.Spec.Service != nil
-	}
-	return object.GetObjectKind().GroupVersionKind().Kind == "NetworkPolicy"
 }
 
 // applyShared applies the shared objects and deletes the NetworkPolicy if it is no longer among them.
