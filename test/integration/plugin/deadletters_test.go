@@ -271,6 +271,19 @@ func TestMessageThatTheStreamReplacesIsNoFailure(t *testing.T) {
 
 	b.Eventually(b.status).Should(gomega.HaveField("DeadLetters.Messages", gomega.BeEquivalentTo(1)))
 	b.Expect(b.status().GivenUp.Messages).To(gomega.BeZero())
+
+	t.Log("Nor does such a message hide an earlier failure.")
+	b.stopController()
+	b.Must(b.next().Term())
+	b.Eventually(b.listed).Should(gomega.HaveLen(2))
+	b.ok(b.js.Publish(t.Context(), "orders.other", []byte("old")))
+	b.next()
+	b.ok(b.js.Publish(t.Context(), "orders.other", []byte("new")))
+	b.Eventually(b.listed).Should(gomega.HaveLen(3))
+
+	b.startController()
+
+	b.Await("NatsConsumer", "billing", "Failing", natsjetstream.ReasonMessagesGivenUp)
 }
 
 func TestSkipIgnoresAMessageThatTheConsumerLeavesOut(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/deadletters"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/progress"
 )
 
@@ -32,8 +31,7 @@ var (
 type consumerState struct {
 	window progress.Window
 	habit  progress.Habit
-	// firstLetter and lastLetter cache those entries of the dead letters.
-	firstLetter, lastLetter deadletters.Entry
+	list   listView
 	// reported is the source of the metrics.
 	reported v1beta1.ConsumerStatus
 }
@@ -123,14 +121,7 @@ func (s *session) inspectConsumer(ctx context.Context) error {
 	*status = progress.CountGivenUp(*status, s.seen.reading, heard, now)
 	list, err := s.syncDeadLetters(ctx)
 	if list != nil {
-		s.readEnds(ctx, list, &state)
-		listed := progress.Listed{
-			Messages:        list.State.Messages,
-			Oldest:          progress.Signed(state.firstLetter.Sequence),
-			LastTime:        list.State.LastTime,
-			EndsWithRemoval: state.lastLetter.IsRemoval(),
-		}
-		status.GivenUp = listed.GivenUp(before, status.GivenUp, heard)
+		status.GivenUp = s.readList(ctx, list, &state.list).GivenUp(before, status.GivenUp, heard)
 	}
 	*status = progress.Expire(*status, now)
 

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/deadletters"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/forecast"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/progress"
 )
 
 const causeShorterList = "spec.deadLetters.maxMessages is lowered"
@@ -61,23 +62,51 @@ func (s *session) syncDeadLetters(ctx context.Context) (*jsapi.Info, error) {
 	return list, nil
 }
 
-// readEnds updates the first and the last entry of the list in state. It reads each entry once.
-func (s *session) readEnds(ctx context.Context, list *jsapi.Info, state *consumerState) {
-	api := jsapi.Client{Transport: s.api.Transport, Stream: list.Name()}
-	update := func(entry *deadletters.Entry, position uint64, stored time.Time) {
-		if list.State.Messages <= 0 || (entry.Position == position && entry.Time.Equal(stored)) {
-			return
-		}
-		*entry = deadletters.Entry{}
-		if message, _ := api.Message(ctx, position); message != nil { // the user may lack the permission
-			*entry = deadletters.Parse(message)
-		}
-		entry.Position = position
-		entry.Time = stored
+// searchedLetters bounds the requests for a list that fills with messages which the stream has removed.
+const searchedLetters = 10
+
+// A listView is what the controller remembers of a list of dead letters, so that it reads each entry once.
+type listView struct {
+	// firstTime and lastTime identify the ends of the list, and last is the position of its last entry.
+	firstTime, lastTime time.Time
+	last                uint64
+	// oldest is the sequence in the first entry, or 0. failedAt is the time of the last failure that was found.
+	oldest   uint64
+	failedAt time.Time
+}
+
+// readList describes the list, and updates view.
+func (s *session) readList(ctx context.Context, list *jsapi.Info, view *listView) progress.Listed {
+	state := list.State
+	if state.Messages <= 0 {
+		*view = listView{}
+		return progress.Listed{LastTime: state.LastTime}
 	}
 
-	update(&state.firstLetter, list.State.FirstSeq, list.State.FirstTime)
-	update(&state.lastLetter, list.State.LastSeq, list.State.LastTime)
+	read := func(position uint64) deadletters.Entry {
+		api := jsapi.Client{Transport: s.api.Transport, Stream: list.Name()}
+		if message, _ := api.Message(ctx, position); message != nil {
+			return deadletters.Parse(message)
+		}
+		return deadletters.Entry{Time: state.LastTime} // the user may lack the permission
+	}
+	if !view.firstTime.Equal(state.FirstTime) {
+		view.oldest = read(state.FirstSeq).Sequence
+	}
+	if !view.lastTime.Equal(state.LastTime) {
+		unread := max(state.LastSeq-min(view.last, state.LastSeq), 1)
+		for back := range min(unread, uint64(state.Messages), searchedLetters) {
+			if entry := read(state.LastSeq - back); !entry.IsRemoval() {
+				view.failedAt = entry.Time
+				break
+			}
+		}
+	}
+
+	view.firstTime = state.FirstTime
+	view.lastTime = state.LastTime
+	view.last = state.LastSeq
+	return progress.Listed{Messages: state.Messages, Oldest: progress.Signed(view.oldest), LastTime: view.failedAt}
 }
 
 // ensureList creates or updates the list, and returns it.

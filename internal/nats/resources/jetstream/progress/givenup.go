@@ -64,10 +64,9 @@ const listDelay = time.Minute
 // Listed describes a consumer's dead letters.
 type Listed struct {
 	Messages, Oldest int64
-	// LastTime is when the list last stored an entry, even if that is gone.
+	// LastTime is when the list last stored a failure, even if that is gone. It is zero if none is known, because
+	// the entries are for messages that the stream has removed.
 	LastTime time.Time
-	// EndsWithRemoval is true if the last entry is no failure, so that LastTime says nothing about the application.
-	EndsWithRemoval bool
 }
 
 // GivenUp returns the failures of a consumer that has the list. counted is the result of CountGivenUp for the status
@@ -75,7 +74,7 @@ type Listed struct {
 func (l Listed) GivenUp(before v1beta1.ConsumerStatus, counted v1beta1.GivenUp, heard Tally) v1beta1.GivenUp {
 	isUnlisted := func(g v1beta1.GivenUp) bool { return g.LastTime != nil && g.LastTime.Sub(l.LastTime) > listDelay }
 	switch {
-	case l.Messages > 0 && l.EndsWithRemoval, heard.Messages > 0 && isUnlisted(counted):
+	case l.Messages > 0 && l.LastTime.IsZero(), heard.Messages > 0 && isUnlisted(counted):
 		return counted
 	case l.Messages <= 0 && before.DeadLetters.Messages > 0:
 		return v1beta1.GivenUp{}
