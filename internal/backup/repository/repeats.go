@@ -226,6 +226,30 @@ func (d *Draft) sharedRun(item Item) string {
 	return d.Run
 }
 
+// guardPin is an empty pin that never expires. A Holdfast that knows only format 2 would take a shared record for a
+// leftover, and delete it with its data. That Holdfast cannot read the pin, and so prunes nothing.
+const guardPin = pinsFolder + "/format-3.9223372036854775807"
+
+// publishShared writes this run's shared record for the item.
+func (d *Draft) publishShared(ctx context.Context, item Item) error {
+	if err := d.ensureGuardPin(ctx); err != nil {
+		return err
+	}
+	return d.publish(ctx, d.Entry(item).file(sharedFile), item)
+}
+
+func (d *Draft) ensureGuardPin(ctx context.Context) error {
+	d.guarding.Lock()
+	defer d.guarding.Unlock()
+	if d.isGuarded {
+		return nil
+	}
+
+	err := d.publish(ctx, guardPin, pins{})
+	d.isGuarded = err == nil
+	return err
+}
+
 // lockShared locks the files of an earlier run's shared record for at least as long as this run.
 func (d *Draft) lockShared(ctx context.Context, item Item, run string) error {
 	names := []string{path.Join(catalogFolder, run, item.Folder(), sharedFile)}

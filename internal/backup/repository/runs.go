@@ -27,6 +27,9 @@ type Draft struct {
 	keepsOne bool
 	// lock is that of the start marker. The bucket locks every later file at least as long.
 	lock lock
+	// guarding guards isGuarded, which is true once this run has written guardPin.
+	guarding  sync.Mutex
+	isGuarded bool
 }
 
 // Begin starts the task's run. Until End, the run lists the planned items as missing.
@@ -114,7 +117,7 @@ func (d *Draft) Commit(ctx context.Context, item Item) error {
 		err = d.publish(ctx, d.Entry(item).file(recordFile), item)
 	case d.Run:
 		item.StoredIn = cmp.Or(item.StoredIn, d.Run)
-		err = d.publish(ctx, d.Entry(item).file(sharedFile), item)
+		err = d.publishShared(ctx, item)
 	default:
 		err = d.lockShared(ctx, item, sharedRun)
 	}

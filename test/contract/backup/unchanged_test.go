@@ -69,6 +69,7 @@ func TestUnchangedItemsAddNoFiles(t *testing.T) {
 	})
 	pruned := expectSuccess(t, p.pruneAfter(last, 2))
 	expectEqual(t, "verified copies", copies(pruned.Items), []string{"BIG@7", "source@7"})
+	expectEqual(t, "pins that stop the prune of an earlier version", len(p.files("pins/format-3.")), 1)
 	expectEqual(t, "the bucket was read in the last run", pruned.Items[1].Checked.After(pruned.Runs[2].Started), true)
 	expectEqual(t, "runs, with the stream's spare", p.runs(t), []string{runName(1), runName(6), runName(7)})
 
