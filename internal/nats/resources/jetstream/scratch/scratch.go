@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -65,7 +66,14 @@ func (s *Server) start() (err error) {
 		return errors.New("the embedded nats-server did not start")
 	}
 	s.conn, err = nats.Connect("", nats.InProcessServer(s.server), nats.Timeout(startTimeout))
-	return err
+	if err != nil {
+		return err
+	}
+
+	// After an account's last stream, the server removes its directory in the background, which can fail the creation of
+	// the next stream. It leaves a directory that is not empty.
+	streams := filepath.Join(s.server.StoreDir(), server.DEFAULT_GLOBAL_ACCOUNT, "streams")
+	return os.MkdirAll(filepath.Join(streams, ".keep"), 0o700)
 }
 
 // Close stops the server and deletes its directory.
