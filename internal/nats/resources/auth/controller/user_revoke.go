@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
@@ -114,8 +115,15 @@ func (u *userRun) locksOutController(ctx context.Context) (isLockedOut, isRefuse
 	if _, isFailing := u.failingConnection(ctx, id); !isFailing || err != nil || !u.isLogin(ctx, u.User, operator) {
 		return false, false
 	}
+
 	_, failure := u.rosters.servers(ctx, id)
-	return true, connect.WasLoginRefused(failure)
+	isRefused = connect.WasLoginRefused(failure)
+
+	// The revocation itself breaks the connection, so any other failure counts only after a further poll.
+	isRecent := slices.ContainsFunc(u.User.Status.ReplacedKeys, func(key v1beta1.RevokedKey) bool {
+		return u.Clock.Since(key.At.Time) < revocationPatience+u.rosters.period
+	})
+	return isRefused || !isRecent || resource.ReasonOf(failure) == natsv1beta1.ReasonSecretNotFound, isRefused
 }
 
 // reportJournal records that servers may still accept the journalled keys.

@@ -40,7 +40,10 @@ const (
 	memberBytes = 256
 )
 
-var errTooManyServers = errors.New("the replies name more servers than the controller can track")
+var (
+	errTooManyServers = errors.New("the replies name more servers than the controller can track")
+	errInterrupted    = errors.New("the connection was closed during a request")
+)
 
 // Options configure a Roster.
 type Options struct {
@@ -102,6 +105,9 @@ func (r *Roster) Start(ctx context.Context) error {
 	previous := ""
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		servers, err := r.poll(ctx)
+		if errors.Is(err, errInterrupted) { // only a new connection shows whether the servers are gone or refuse the login
+			servers, err = r.poll(ctx)
+		}
 		if ctx.Err() != nil {
 			return
 		}
@@ -193,6 +199,9 @@ func (r *Roster) poll(ctx context.Context) (*Servers, error) {
 	}
 	if err == nil && !maps.Equal(next.processes(), previous.processes()) {
 		err = next.findCacheResolvers(ctx)
+	}
+	if err != nil && conn.IsClosed() {
+		err = errInterrupted
 	}
 	if err != nil {
 		return nil, err
