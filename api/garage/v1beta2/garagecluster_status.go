@@ -411,7 +411,7 @@ type LayoutVersion struct {
 	GatewayNodes *int32 `json:"gatewayNodes,omitempty"`
 }
 
-// Endpoints are the network addresses of the Garage cluster.
+// Endpoints are the network addresses of the Garage cluster. They follow the spec only once the Services do.
 // +kubebuilder:validation:MinProperties=1
 type Endpoints struct {
 	// s3 is the URL of the S3 API.
@@ -429,6 +429,16 @@ type Endpoints struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	RPC string `json:"rpc,omitempty"`
+	// webPort is the Service's port for websites.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	WebPort int32 `json:"webPort,omitempty"`
+	// webDomain is the domain that follows a bucket's name in the host of its website.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=512
+	WebDomain string `json:"webDomain,omitempty"`
 }
 
 // BuildInfo describes the running Garage build.

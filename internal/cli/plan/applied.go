@@ -12,6 +12,7 @@ import (
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 )
 
 // applied reads the resources as they are after the commit, so that they count together. It refuses to get an edited
@@ -29,6 +30,9 @@ func (a applied) Get(ctx context.Context, key client.ObjectKey, into client.Obje
 		*natsauth.NatsAccount:
 		if planned := a.commit.objects[objectID{kind: reflect.TypeOf(into), ObjectKey: key}]; planned != nil {
 			reflect.ValueOf(into).Elem().Set(reflect.ValueOf(planned.DeepCopyObject()).Elem())
+			if cluster, isCluster := into.(*v1beta2.GarageCluster); isCluster {
+				garageconnect.AssumeApplied(cluster)
+			}
 			return nil
 		}
 	}

@@ -257,11 +257,12 @@ func TestSuspendedEditWidensNoService(t *testing.T) {
 	f.Eventually(waits).ShouldNot(gomega.ContainElement(gomega.HaveField("Operation", "Access")))
 }
 
-func TestBlockedEditCreatesNoPublicEndpointAndMovesNoWebsite(t *testing.T) {
+func TestBlockedEditCreatesNoPublicEndpointAndMovesNoClient(t *testing.T) {
 	tier.Exhaustive(t)
 	t.Parallel()
 	const (
-		edit = ", publicEndpoint: {type: LoadBalancer}, network: {service: {ports: [{listener: web, port: 80}]%s}}"
+		edit = `, publicEndpoint: {type: LoadBalancer}, webApi: {rootDomain: .web.example},
+			network: {service: {ports: [{listener: web, port: 80}, {listener: s3, port: 9000}]%s}}`
 		// The API server refuses this Service, because it has IPv4 addresses only.
 		refused = ", ipFamilies: [IPv6]"
 		site    = publicSite + "globalAlias: www.example, websiteExposure: {ingress: {}, hostnames: [www.example]}"
@@ -270,6 +271,9 @@ func TestBlockedEditCreatesNoPublicEndpointAndMovesNoWebsite(t *testing.T) {
 	f.startOperator(nil, nil)
 	f.startCluster(1)
 	f.ready(bucketKind, "site", site)
+	f.ready(keyKind, "app", "")
+	endpoint := func() string { return f.secret("app")["endpoint"] }
+	websiteURL := func() string { return f.bucket("site").WebsiteURL }
 	routedPort := func() int32 {
 		return env.Get(f, "site-website", &networkingv1.Ingress{}).Spec.Rules[0].HTTP.Paths[0].Backend.Service.Port.Number
 	}
@@ -278,13 +282,18 @@ func TestBlockedEditCreatesNoPublicEndpointAndMovesNoWebsite(t *testing.T) {
 	f.apply(clusterKind, "garage", clusterSpec+edit, 1, 1, refused)
 	f.Eventually(waits).Should(gomega.ContainElement(gomega.HaveField("Cause", gomega.ContainSubstring("ipFamilies"))))
 	f.ready(bucketKind, "site", "quotas: {maxObjects: 5}, "+site)
+	f.ready(keyKind, "app", "name: renamed")
 
 	f.Expect(routedPort()).To(gomega.BeEquivalentTo(3902))
+	f.Expect(endpoint()).To(gomega.HaveSuffix(":3900"))
+	f.Expect(websiteURL()).To(gomega.HaveSuffix(".svc"))
 	f.Expect(f.Exists("Service", "garage-rpc")).To(gomega.BeFalse())
 
 	f.apply(clusterKind, "garage", clusterSpec+edit, 1, 1, "")
 
 	f.Eventually(routedPort).Should(gomega.BeEquivalentTo(80))
+	f.Eventually(endpoint).Should(gomega.HaveSuffix(":9000"))
+	f.Eventually(websiteURL).Should(gomega.HaveSuffix(".web.example"))
 	f.Eventually(f.Exists).WithArguments("Service", "garage-rpc").Should(gomega.BeTrue())
 }
 

@@ -6104,6 +6104,18 @@ spec:
                     maxLength: 512
                     minLength: 1
                     type: string
+                  webDomain:
+                    description: webDomain is the domain that follows a bucket's name
+                      in the host of its website.
+                    maxLength: 512
+                    minLength: 1
+                    type: string
+                  webPort:
+                    description: webPort is the Service's port for websites.
+                    format: int32
+                    maximum: 65535
+                    minimum: 1
+                    type: integer
                 type: object
               factorMigration:
                 description: |-

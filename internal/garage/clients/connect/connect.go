@@ -104,16 +104,36 @@ func Find(ctx context.Context, reader client.Reader, name client.ObjectKey) (Tar
 	return Target{}, fmt.Errorf("connectTo.clusterRef forms a cycle, or a chain of over %d GarageClusters", maxHops)
 }
 
-// defaultS3 returns the URL of the S3 Service. For a management handle, it is the Admin API's host with the S3 port.
-func defaultS3(cluster *v1beta2.GarageCluster) (string, error) {
-	plan, err := render.Listeners(cluster)
-	if err != nil {
-		return "", err
+// Endpoints returns the addresses at which a GarageCluster serves clients. They differ from those of its spec while an
+// edit waits or is refused. The error is that of an invalid spec, and only occurs if the cluster has never served.
+func Endpoints(cluster *v1beta2.GarageCluster) (v1beta2.Endpoints, error) {
+	var served, declared v1beta2.Endpoints
+	if !cluster.IsHandle() { // its status repeats what is derived from this result
+		served = cluster.Status.Endpoints
 	}
 
-	service := plan.Endpoints().S3
-	if !cluster.IsHandle() {
-		return service, nil
+	plan, err := render.Listeners(cluster)
+	if err == nil {
+		declared = plan.Endpoints()
+	}
+	if served.S3 == "" {
+		return declared, err
+	}
+
+	served.WebPort = cmp.Or(served.WebPort, declared.WebPort)
+	served.WebDomain = cmp.Or(served.WebDomain, declared.WebDomain)
+	return served, nil
+}
+
+// AssumeApplied changes a copy of a GarageCluster so that Endpoints follows its spec, as a preview needs.
+func AssumeApplied(cluster *v1beta2.GarageCluster) { cluster.Status.Endpoints = v1beta2.Endpoints{} }
+
+// defaultS3 returns the URL of the S3 Service. For a management handle, it is the Admin API's host with the S3 port.
+func defaultS3(cluster *v1beta2.GarageCluster) (string, error) {
+	endpoints, err := Endpoints(cluster)
+	service := endpoints.S3
+	if err != nil || !cluster.IsHandle() {
+		return service, err
 	}
 
 	admin, err := url.Parse(cluster.Spec.ConnectTo.AdminAPIEndpoint)
@@ -167,12 +187,12 @@ func (t Target) WebsiteURL(alias string) string {
 
 // WebsiteHost returns the host of WebsiteURL.
 func (t Target) WebsiteHost(alias string) string {
-	front := t.Front()
-	domain := strings.TrimPrefix(ptr.Deref(front.Spec.WebAPI, v1beta2.WebAPISpec{}).RootDomain, ".")
-	if !t.ServesWebsites() || (domain == "" && t.IsExternal()) {
+	isUnknown := t.IsExternal() && ptr.Deref(t.Front().Spec.WebAPI, v1beta2.WebAPISpec{}).RootDomain == ""
+	endpoints, _ := Endpoints(t.Front()) // an invalid spec has no domain
+	if !t.ServesWebsites() || isUnknown || endpoints.WebDomain == "" {
 		return ""
 	}
-	return alias + "." + cmp.Or(strings.ToLower(domain), front.Name+"."+front.Namespace+".svc")
+	return alias + "." + endpoints.WebDomain
 }
 
 // Endpoint returns a client for spec.connectTo.adminApiEndpoint, which must be set. It fails if the token is unusable.

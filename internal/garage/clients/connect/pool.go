@@ -75,11 +75,6 @@ func (p *Pool) Connect(ctx context.Context, cluster *v1beta2.GarageCluster) (Con
 		})
 	}
 
-	plan, err := render.Listeners(cluster)
-	if err != nil {
-		return Connection{}, err
-	}
-
 	var list corev1.PodList
 	if err := observe.ListLabelled(ctx, p.cached, cluster, &list); err != nil {
 		return Connection{}, fmt.Errorf("listing Pods: %w", err)
@@ -99,7 +94,9 @@ func (p *Pool) Connect(ctx context.Context, cluster *v1beta2.GarageCluster) (Con
 	})
 
 	admin := observe.Admin{Live: p.live, Transport: p.transport}
-	admin.Port, _ = plan.Ports()
+	if plan, err := render.Listeners(cluster); err == nil { // the Pod's own port takes precedence
+		admin.Port, _ = plan.Ports()
+	}
 	connection, err := p.open(string(pod.UID), func() (*adminapi.Client, error) {
 		return admin.Client(ctx, observe.Node{Pod: &pod})
 	})

@@ -88,7 +88,7 @@ func (r *reconciliation) finalizeNodes(ctx context.Context) outcome.Outcome {
 func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
 	plan, out := workload.Run(ctx, r.env, r.snap, r.desired, r.layoutPlan.Idle(), r.keepRunning)
 	r.nameConflict, _ = lists.Lookup(out.Waits, wait.Wait.Blocks)
-	r.out.setWorkload(plan)
+	r.out.setWorkload(plan, r.snap.Plan)
 	return out
 }
 
@@ -212,6 +212,6 @@ func (r *reconciliation) startStoppedNodes(ctx context.Context) outcome.Outcome 
 	desired.Adoptable = nil
 
 	plan, out := workload.Run(ctx, r.env, r.snap, desired, false /* layoutIdle */, keepRunning)
-	r.out.setWorkload(plan)
+	r.out.setWorkload(plan, r.snap.Plan)
 	return out
 }

@@ -163,9 +163,12 @@ func (r *reporter) setProcesses(processes observe.Processes, at time.Time, query
 	r.queryTime = queryTime
 }
 
-func (r *reporter) setWorkload(plan workload.Plan) {
+func (r *reporter) setWorkload(plan workload.Plan, rendered *render.Plan) {
 	r.report.Workload = plan
 	r.report.Compared = true
+	if plan.HasServices {
+		r.report.Endpoints = new(rendered.Endpoints())
+	}
 }
 
 func (r *reporter) setDrain(report drain.Result) {

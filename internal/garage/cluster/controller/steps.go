@@ -187,7 +187,6 @@ func (r *reconciliation) renderSpec(context.Context) outcome.Outcome {
 		return out
 	}
 
-	r.out.report.Endpoints = new(plan.Endpoints())
 	r.warnAboutTags()
 	r.out.record(outcome.Outcome{Warnings: scanner.Warnings(r.snap)})
 	r.out.record(outcome.Outcome{Warnings: workload.LauncherWarnings(r.snap)})

@@ -161,9 +161,6 @@ func (l listeners) all() []listener {
 // S3Port returns the client Service's port number for the S3 API.
 func (p *Plan) S3Port() int32 { return p.clientPort(p.listeners.s3).Port }
 
-// WebPort returns the client Service's port number for the websites, or 0 if they are disabled.
-func (p *Plan) WebPort() int32 { return p.clientPort(deref(p.listeners.web)).Port }
-
 // ListenerAt returns the port name of the listener with the given number, or "".
 func (p *Plan) ListenerAt(port int32) string {
 	return lists.FirstOrZero(p.listeners.all(), func(l listener) bool { return l.port == port }).name

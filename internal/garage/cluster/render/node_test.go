@@ -571,7 +571,7 @@ func TestAutoNodes(t *testing.T) {
 	}
 	if diff := cmp.Diff(v1beta2.Endpoints{
 		S3: "http://demo.objects.svc:3900", Admin: "http://demo-headless.objects.svc:3903",
-		RPC: "demo-headless.objects.svc:3901",
+		RPC: "demo-headless.objects.svc:3901", WebPort: 3902, WebDomain: "demo.objects.svc",
 	}, p.Endpoints()); diff != "" {
 		t.Errorf("endpoints (-want +got):\n%s", diff)
 	}

@@ -107,10 +107,14 @@ func ZoneRedundancy(cluster *v1beta2.GarageCluster) (atLeast int32, maximum bool
 func (p *Plan) Endpoints() v1beta2.Endpoints {
 	nodes := fmt.Sprintf("%s.%s.svc", HeadlessName(p.cluster.Name), p.cluster.Namespace)
 	s3 := p.clientPort(p.listeners.s3).Port
+	_, websites := p.VirtualHosts()
 	return v1beta2.Endpoints{
 		S3:    fmt.Sprintf("http://%s.%s.svc:%d", ServiceName(p.cluster.Name), p.cluster.Namespace, s3),
 		Admin: fmt.Sprintf("http://%s:%d", nodes, p.listeners.admin.port),
 		RPC:   fmt.Sprintf("%s:%d", nodes, p.listeners.rpc.port),
+
+		WebPort:   p.clientPort(deref(p.listeners.web)).Port,
+		WebDomain: strings.ToLower(strings.TrimPrefix(websites, "*.")),
 	}
 }
 

@@ -88,7 +88,7 @@ type Report struct {
 	ScaleDown string
 	// Operation is the result of an operation requested by annotation. Nil keeps the previous result.
 	Operation *v1beta2.LastOperation
-	// Endpoints is nil if the spec could not be rendered.
+	// Endpoints is nil unless the Services follow the spec.
 	Endpoints *v1beta2.Endpoints
 	// DefaultImage is the image to record, or "" to keep the previous one.
 	DefaultImage string

@@ -44,8 +44,7 @@ type Objects struct {
 // act carries out the plan. It continues after an error, so that the joined error names every object that has another
 // owner.
 func act(ctx context.Context, env step.Env, snap observe.Snapshot, objects Objects, plan Plan) error {
-	services := slices.DeleteFunc(slices.Clone(objects.Shared), isBudget) // package evictions applies the budget
-	errs := []error{env.Applier.ApplyAll(ctx, snap.Cluster, services)}
+	var errs []error
 	applied := map[string]bool{}
 	for _, name := range plan.Configured { // restores deleted ConfigMaps
 		node, _ := snap.Nodes.Get(name)

@@ -276,9 +276,12 @@ func Run(
 	isPostponed := len(admitted.nodes) < len(plan.Create)
 	plan.Create = admitted.nodes
 
+	services := slices.DeleteFunc(slices.Clone(objects.Shared), isBudget) // package evictions applies the budget
+	servicesErr := env.Applier.ApplyAll(ctx, snap.Cluster, services)
+	plan.HasServices = servicesErr == nil
 	storageErr := act(ctx, env, snap, objects, plan)
 	gatewayErr := syncGateways(ctx, env, snap)
-	err = errors.Join(storageErr, gatewayErr)
+	err = errors.Join(servicesErr, storageErr, gatewayErr)
 	failure := step.Fail(snap.Cluster, err)
 	mayRecover := snap.Cluster.Status.HasLayout() && neighbours.AreAroundPods(err)
 	if failure.Stops() && !mayRecover {

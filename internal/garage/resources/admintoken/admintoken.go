@@ -43,7 +43,8 @@ const (
 func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
 	watches := builder.ControllerManagedBy(mgr).
 		For(&v1beta1.GarageAdminToken{}, managed.SpecChanges).
-		Watches(&v1beta2.GarageCluster{}, env.EnqueueAll(&v1beta1.GarageAdminTokenList{}), managed.SpecChanges)
+		Watches(&v1beta2.GarageCluster{}, env.EnqueueAll(&v1beta1.GarageAdminTokenList{}), managed.SpecChanges).
+		Watches(&v1beta2.GarageCluster{}, env.EnqueueAll(&v1beta1.GarageAdminTokenList{}), managed.Moves)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageAdminToken]{
 		Kind: resource.Kind[*v1beta1.GarageAdminToken]{
 			Name:         v1beta1.KindGarageAdminToken,
@@ -147,7 +148,7 @@ func writeSecret(
 ) error {
 	t := token.Spec.SecretTemplate
 	ref := secretRef(token)
-	plan, err := render.Listeners(cluster)
+	endpoints, err := connect.Endpoints(cluster)
 	if err != nil {
 		return err
 	}
@@ -161,7 +162,7 @@ func writeSecret(
 	data := map[string][]byte{ref.Key: []byte(value)}
 	if ptr.Deref(t.IncludeEndpoint, true) {
 		external := ptr.Deref(cluster.Spec.ConnectTo, v1beta2.ConnectToSpec{}).AdminAPIEndpoint
-		data[cmp.Or(t.EndpointKey, "admin-endpoint")] = []byte(cmp.Or(external, plan.Endpoints().Admin))
+		data[cmp.Or(t.EndpointKey, "admin-endpoint")] = []byte(cmp.Or(external, endpoints.Admin))
 	}
 	if err := s.WriteSecret(ctx, live, t.SecretMetadata, corev1.SecretTypeOpaque, data); err != nil {
 		return err

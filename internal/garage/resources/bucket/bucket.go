@@ -17,7 +17,6 @@ import (
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
@@ -70,7 +69,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		For(&v1beta1.GarageBucket{}, managed.Edits).
 		Watches(&v1beta1.GarageBucket{}, heirs).
 		Watches(&v1beta1.GarageKey{}, keyChanges(env)).
-		Watches(&corev1.Service{}, env.EnqueueAll(list), builder.WithPredicates(website.PortChanges)).
+		Watches(&v1beta2.GarageCluster{}, env.EnqueueAll(list), managed.Moves).
 		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageBucket]{
 		Kind: resource.Kind[*v1beta1.GarageBucket]{

@@ -88,6 +88,7 @@ func (e clusterEdit) Get(
 ) error {
 	if cluster, isCluster := into.(*v1beta2.GarageCluster); isCluster && name == client.ObjectKeyFromObject(e.edited) {
 		e.edited.DeepCopyInto(cluster)
+		connect.AssumeApplied(cluster)
 		return nil
 	}
 	return e.Reader.Get(ctx, name, into, options...)

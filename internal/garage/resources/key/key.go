@@ -72,6 +72,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 	watches := builder.ControllerManagedBy(mgr).
 		For(&v1beta1.GarageKey{}, managed.Edits).
 		Watches(&v1beta1.GarageBucket{}, env.EnqueueLinked(list), builder.WithPredicates(bucketChanges)).
+		Watches(&v1beta2.GarageCluster{}, env.EnqueueAll(list), managed.Moves).
 		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageKey]{
 		Kind: resource.Kind[*v1beta1.GarageKey]{

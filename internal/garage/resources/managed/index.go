@@ -11,10 +11,14 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 )
 
@@ -170,6 +174,17 @@ func (e Env) Requests(ctx context.Context, empty client.ObjectList, matching cli
 
 // SpecChanges limits a watch to changes outside the status.
 var SpecChanges = builder.WithPredicates(manager.IgnoreStatusUpdates)
+
+// Moves selects the events after which the clients of a GarageCluster need another address.
+var Moves = builder.WithPredicates(predicate.Funcs{
+	CreateFunc: func(event.CreateEvent) bool { return false },
+	DeleteFunc: func(event.DeleteEvent) bool { return false },
+	UpdateFunc: func(e event.UpdateEvent) bool {
+		before, _ := connect.Endpoints(e.ObjectOld.(*v1beta2.GarageCluster))
+		after, _ := connect.Endpoints(e.ObjectNew.(*v1beta2.GarageCluster))
+		return before != after
+	},
+})
 
 // Edits is SpecChanges for a controller's own kind, whose finalizer needs no further reconcile.
 var Edits = builder.WithPredicates(manager.IgnoreStatusUpdates, manager.IgnoreFirstFinalizer)

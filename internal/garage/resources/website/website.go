@@ -8,27 +8,21 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/event"
-	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/exposure"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
-	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -205,7 +199,7 @@ func (s *site) plan(ctx context.Context) (route exposure.Route, err error) {
 func (s *site) planRoute(ctx context.Context) (route exposure.Route, err error) {
 	spec := s.bucket.Spec.WebsiteExposure
 	front := s.target.Front()
-	listeners, err := render.Listeners(front)
+	endpoints, err := connect.Endpoints(front)
 	if err != nil {
 		return route, err
 	}
@@ -217,38 +211,11 @@ func (s *site) planRoute(ctx context.Context) (route exposure.Route, err error) 
 		return route, err
 	}
 
-	port, err := s.servedPort(ctx)
-	if err != nil {
-		return route, err
-	}
-	route = exposure.Route{Route: spec.Route, Backend: spec.BackendRef, Port: cmp.Or(port, listeners.WebPort())}
+	route = exposure.Route{Route: spec.Route, Backend: spec.BackendRef, Port: endpoints.WebPort}
 	if route.Backend.Name == "" {
 		route.Backend = v1beta1.BackendReference{Namespace: front.Namespace, Name: exposure.Service(front)}
 	}
 	return s.addHosts(ctx, route)
-}
-
-// servedPort returns the web port of the cluster's Service, or 0 if there is none. It differs from that of the spec
-// while an edit of the GarageCluster waits.
-func (s *site) servedPort(ctx context.Context) (int32, error) {
-	if s.isPreview || s.target.IsExternal() {
-		return 0, nil
-	}
-
-	front := s.target.Front()
-	var service corev1.Service
-	err := s.Client.Get(ctx, client.ObjectKey{Namespace: front.Namespace, Name: render.ServiceName(front.Name)}, &service)
-	isWeb := func(port corev1.ServicePort) bool { return cmp.Or(port.TargetPort.StrVal, port.Name) == render.PortWeb }
-	return lists.FirstOrZero(service.Spec.Ports, isWeb).Port, client.IgnoreNotFound(err)
-}
-
-// PortChanges selects the events of Services after which a route may need another port.
-var PortChanges = predicate.Funcs{
-	CreateFunc: func(event.CreateEvent) bool { return false },
-	DeleteFunc: func(event.DeleteEvent) bool { return false },
-	UpdateFunc: func(e event.UpdateEvent) bool {
-		return !reflect.DeepEqual(e.ObjectOld.(*corev1.Service).Spec.Ports, e.ObjectNew.(*corev1.Service).Spec.Ports)
-	},
 }
 
 // requestedHosts returns the hostnames that spec.websiteExposure asks for, and the one under which Garage knows the
