@@ -5,7 +5,6 @@ package catalog
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -13,7 +12,6 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -24,15 +22,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 )
 
-// A Catalog is a client.Reader that caches whole lists. Of the list options, it supports only the namespace. It is not
-// safe for concurrent use.
+// A Catalog is a client.Reader that reads each kind as a whole list. It is not safe for concurrent use.
 type Catalog struct {
-	// Session is read-only.
+	// Session is read-only. Unlike the catalog, it sends every read to the API server.
 	Session *kube.Session
 
-	listings map[scope]*listing
-	pool     *connect.Pool
-	err      error
+	snapshot *kube.Session
+	// results has the error of each list, or nil.
+	results map[scope]error
+	pool    *connect.Pool
+	err     error
 }
 
 type scope struct {
@@ -40,17 +39,10 @@ type scope struct {
 	namespace string
 }
 
-type listing struct {
-	objects     []runtime.Object
-	byKey       map[client.ObjectKey]runtime.Object
-	byNamespace map[string][]runtime.Object
-	err         error
-}
-
 // New returns an empty catalog. The caller must close it.
 func New(s *kube.Session) *Catalog {
 	s = s.ReadOnly()
-	return &Catalog{Session: s, listings: map[scope]*listing{}, pool: s.NATSConnections(s)}
+	return &Catalog{Session: s, snapshot: s.Snapshot(), results: map[scope]error{}, pool: s.NATSConnections(s)}
 }
 
 // Close closes the connections to NATS.
@@ -60,37 +52,31 @@ func (c *Catalog) Close() { c.pool.Close() }
 func (c *Catalog) Err() error { return c.err }
 
 // listing returns the objects of all namespaces, or else those of the given one.
-func (c *Catalog) listing(ctx context.Context, kind schema.GroupVersionKind, namespace string) *listing {
-	all := c.fetch(ctx, scope{kind: kind})
-	if apierrors.IsForbidden(all.err) {
+func (c *Catalog) listing(
+	ctx context.Context, kind schema.GroupVersionKind, namespace string,
+) (*kube.Inventory, error) {
+	all, err := c.fetch(ctx, scope{kind: kind})
+	if apierrors.IsForbidden(err) {
 		return c.fetch(ctx, scope{kind: kind, namespace: namespace})
 	}
-	return all
+	return all, err
 }
 
-func (c *Catalog) fetch(ctx context.Context, of scope) *listing {
-	if known := c.listings[of]; known != nil {
-		return known
+// fetch lists a scope, unless that has failed before. A missing CRD is no error.
+func (c *Catalog) fetch(ctx context.Context, of scope) (*kube.Inventory, error) {
+	if err := c.results[of]; err != nil {
+		return &kube.Inventory{}, err
 	}
 
-	found := &listing{byKey: map[client.ObjectKey]runtime.Object{}, byNamespace: map[string][]runtime.Object{}}
-	c.listings[of] = found
-	list, _ := kube.Scheme.New(of.kind.GroupVersion().WithKind(of.kind.Kind + "List")) // every kind has one
-	found.err = c.Session.List(ctx, list.(client.ObjectList), client.InNamespace(of.namespace))
-	if meta.IsNoMatchError(found.err) {
-		found.err = nil
+	all, err := c.snapshot.Inventory(ctx, of.kind, of.namespace)
+	if meta.IsNoMatchError(err) {
+		err = nil
 	}
-	if !apierrors.IsForbidden(found.err) {
-		c.err = cmp.Or(c.err, found.err)
+	if !apierrors.IsForbidden(err) {
+		c.err = cmp.Or(c.err, err)
 	}
-
-	found.objects, _ = meta.ExtractList(list)
-	for _, object := range found.objects {
-		key := client.ObjectKeyFromObject(object.(client.Object))
-		found.byKey[key] = object
-		found.byNamespace[key.Namespace] = append(found.byNamespace[key.Namespace], object)
-	}
-	return found
+	c.results[of] = err
+	return all, err
 }
 
 func kindOf(object runtime.Object) schema.GroupVersionKind {
@@ -102,24 +88,26 @@ func kindOf(object runtime.Object) schema.GroupVersionKind {
 // Get implements client.Reader.
 func (c *Catalog) Get(ctx context.Context, key client.ObjectKey, into client.Object, _ ...client.GetOption) error {
 	kind := kindOf(into)
-	found := c.listing(ctx, kind, key.Namespace)
-	if found.byKey[key] == nil {
-		return cmp.Or[error](found.err,
+	all, err := c.listing(ctx, kind, key.Namespace)
+	found := all.Typed(all.Raw(key))
+	if found == nil {
+		return cmp.Or[error](err,
 			apierrors.NewNotFound(schema.GroupResource{Group: kind.Group, Resource: kind.Kind}, key.Name))
 	}
-	reflect.ValueOf(into).Elem().Set(reflect.ValueOf(found.byKey[key]).Elem())
+	reflect.ValueOf(into).Elem().Set(reflect.ValueOf(found).Elem())
 	return nil
 }
 
 // List implements client.Reader.
 func (c *Catalog) List(ctx context.Context, into client.ObjectList, options ...client.ListOption) error {
-	namespace := new(client.ListOptions).ApplyOptions(options).Namespace
-	found := c.listing(ctx, kindOf(into), namespace)
-	objects := found.objects
-	if namespace != metav1.NamespaceAll {
-		objects = found.byNamespace[namespace]
+	_, err := c.listing(ctx, kindOf(into), new(client.ListOptions).ApplyOptions(options).Namespace)
+	if err == nil {
+		err = c.snapshot.List(ctx, into, append(options, client.UnsafeDisableDeepCopy)...)
 	}
-	return errors.Join(found.err, meta.SetList(into, objects))
+	if meta.IsNoMatchError(err) {
+		return nil
+	}
+	return err
 }
 
 // An Object is a pointer to a Kubernetes type.
@@ -132,12 +120,17 @@ type Object[T any] interface {
 // given ones, as far as RBAC allows.
 func All[T any, P Object[T]](ctx context.Context, c *Catalog, namespaces ...string) []P {
 	kind := kindOf(P(new(T)))
-	var seen []*listing
+	var seen []*kube.Inventory
 	var objects []P
 	for _, namespace := range append([]string{cmp.Or(c.Session.Namespace, c.Session.HomeNamespace)}, namespaces...) {
-		if found := c.listing(ctx, kind, namespace); !slices.Contains(seen, found) {
-			seen = append(seen, found)
-			objects = append(objects, lists.Map(found.objects, func(object runtime.Object) P { return object.(P) })...)
+		all, _ := c.listing(ctx, kind, namespace) // Err and Denied report it
+		if slices.Contains(seen, all) {
+			continue
+		}
+
+		seen = append(seen, all)
+		for i := range all.Items {
+			objects = append(objects, all.Typed(&all.Items[i]).(P))
 		}
 	}
 	return objects
@@ -145,23 +138,24 @@ func All[T any, P Object[T]](ctx context.Context, c *Catalog, namespaces ...stri
 
 // Find returns an object, or nil if it is missing or cannot be read.
 func Find[T any, P Object[T]](ctx context.Context, c *Catalog, namespace, name string) P {
-	key := client.ObjectKey{Namespace: namespace, Name: name}
-	object, _ := c.listing(ctx, kindOf(P(new(T))), namespace).byKey[key].(P)
+	all, _ := c.listing(ctx, kindOf(P(new(T))), namespace)
+	object, _ := all.Typed(all.Raw(client.ObjectKey{Namespace: namespace, Name: name})).(P)
 	return object
 }
 
 // Sees reports whether All returns every object of a namespace, or of all namespaces if that is "".
 func Sees[T any, P Object[T]](ctx context.Context, c *Catalog, namespace string) bool {
 	kind := kindOf(P(new(T)))
-	own := c.listings[scope{kind: kind, namespace: namespace}]
-	return c.fetch(ctx, scope{kind: kind}).err == nil || (own != nil && own.err == nil)
+	ownErr, hasOwn := c.results[scope{kind: kind, namespace: namespace}]
+	_, err := c.fetch(ctx, scope{kind: kind})
+	return err == nil || (hasOwn && ownErr == nil)
 }
 
 // Denied returns the kinds that were needed, and that RBAC does not let the user list in all namespaces.
 func (c *Catalog) Denied() []string {
 	var kinds []string
-	for of, found := range c.listings {
-		if apierrors.IsForbidden(found.err) && kube.OwnsGroup(of.kind.Group) {
+	for of, err := range c.results {
+		if apierrors.IsForbidden(err) && kube.OwnsGroup(of.kind.Group) {
 			kinds = append(kinds, of.kind.Kind)
 		}
 	}

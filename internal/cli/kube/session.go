@@ -95,7 +95,9 @@ type Session struct {
 
 	tunnels *sync.Map // Pod UID to *tunnel
 	guard   *guard    // nil unless the session is read-only
-	// garagePools maps a namespace to its *garageconnect.Pool. It is nil unless the session is a snapshot.
+	// snapshot and garagePools are nil unless the session is a snapshot.
+	snapshot *snapshot
+	// garagePools maps a namespace to its *garageconnect.Pool.
 	garagePools *sync.Map
 }
 

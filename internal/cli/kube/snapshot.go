@@ -24,12 +24,13 @@ const getsBeforeList = 4
 // Snapshot returns a read-only session that sends each read to the API server once, and repeats the answer from then
 // on. It also keeps one connection pool for each Garage cluster. It is safe for concurrent use, and needs no Close.
 func (s *Session) Snapshot() *Session {
-	if s.garagePools != nil {
+	if s.snapshot != nil {
 		return s
 	}
 
 	frozen := *s.ReadOnly()
-	frozen.Client = &snapshot{Client: frozen.Client}
+	frozen.snapshot = &snapshot{Client: frozen.Client}
+	frozen.Client = frozen.snapshot
 	frozen.garagePools = &sync.Map{}
 	return &frozen
 }
@@ -126,40 +127,6 @@ func (s *snapshot) getResource(
 		return nil, err
 	}
 	return item.(*unstructured.Unstructured), nil
-}
-
-// An inventory has all objects of a kind in one namespace, or in all.
-type inventory struct {
-	*unstructured.UnstructuredList
-	byKey map[client.ObjectKey]*unstructured.Unstructured
-}
-
-// listed returns an inventory that was read already and covers the namespace, or nil.
-func (s *snapshot) listed(kind schema.GroupVersionKind, namespace string) *inventory {
-	for _, scope := range []string{namespace, metav1.NamespaceAll} {
-		stored, _ := s.answers.Load(query{kind: kind, namespace: scope})
-		if a, exists := stored.(*answer); exists && a.isKnown.Load() && a.err == nil {
-			return a.object.(*inventory)
-		}
-	}
-	return nil
-}
-
-// inventory returns an inventory that covers the namespace.
-func (s *snapshot) inventory(ctx context.Context, kind schema.GroupVersionKind, namespace string) (*inventory, error) {
-	if all := s.listed(kind, namespace); all != nil {
-		return all, nil
-	}
-
-	all, err := s.once(query{kind: kind, namespace: namespace}, func() (runtime.Object, error) {
-		items, err := List(ctx, s.Client, kind, client.InNamespace(namespace))
-		byKey := map[client.ObjectKey]*unstructured.Unstructured{}
-		for i := range items {
-			byKey[client.ObjectKeyFromObject(&items[i])] = &items[i]
-		}
-		return &inventory{UnstructuredList: &unstructured.UnstructuredList{Items: items}, byKey: byKey}, err
-	})
-	return all.(*inventory), err
 }
 
 // List implements client.Reader. With client.UnsafeDisableDeepCopy, each caller gets its own slice of shallow copies,

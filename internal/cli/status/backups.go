@@ -135,9 +135,9 @@ func (r *Report) isToldBySchedule(t Transfer) bool {
 
 // SourcesIn returns the names of the schedule's sources that are the cluster, or a NatsConnection to its Services.
 func (c *Cluster) SourcesIn(
-	ctx context.Context, reader client.Reader, schedule *v1alpha1.HoldfastBackupSchedule,
+	ctx context.Context, s *kube.Session, schedule *v1alpha1.HoldfastBackupSchedule,
 ) (names []string) {
-	all := newReferences(reader)
+	all := newReferences(s)
 	for _, source := range schedule.Status.Sources {
 		key := client.ObjectKey{Namespace: cmp.Or(source.Namespace, schedule.Namespace), Name: source.Name}
 		root := target{kind: natsv1beta1.GroupVersion.WithKind(source.Kind), ObjectKey: key}

@@ -130,7 +130,9 @@ func (c *Cluster) noteFinding() {
 	if c.finding != "" && c.Summary == allCurrent {
 		c.Summary = ""
 	}
-	if cmp.Or(c.finding, c.disconnected) != "" && (c.Health == Healthy || c.Health == Changing) {
+	hasFinding := c.finding != "" || c.disconnected != ""
+	looksFine := c.Health == Healthy || c.Health == Changing
+	if hasFinding && looksFine {
 		c.withoutFinding = c.Health
 		c.Health = Degraded
 	}

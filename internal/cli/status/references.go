@@ -52,26 +52,14 @@ var parents = []struct {
 }
 
 // references follows the references between objects. It lists each kind once per namespace.
-type references struct {
-	reader client.Reader
-	lists  map[target]map[string]*unstructured.Unstructured
-}
+type references struct{ snapshot *kube.Session }
 
-func newReferences(reader client.Reader) *references {
-	return &references{reader: reader, lists: map[target]map[string]*unstructured.Unstructured{}}
-}
+func newReferences(s *kube.Session) *references { return &references{snapshot: s.Snapshot()} }
 
 // get returns nil if the object is missing or cannot be read.
 func (r *references) get(ctx context.Context, t target) *unstructured.Unstructured {
-	list := target{kind: t.kind, ObjectKey: client.ObjectKey{Namespace: t.Namespace}}
-	if r.lists[list] == nil {
-		r.lists[list] = map[string]*unstructured.Unstructured{}
-		objects, _ := kube.List(ctx, r.reader, t.kind, client.InNamespace(t.Namespace))
-		for _, object := range objects {
-			r.lists[list][object.GetName()] = &object
-		}
-	}
-	return r.lists[list][t.Name]
+	all, _ := r.snapshot.Inventory(ctx, t.kind, t.Namespace)
+	return all.Raw(t.ObjectKey)
 }
 
 // root returns the GarageCluster, NatsConnection or NatsOperator of an object, or the last one known on the way.
@@ -134,10 +122,10 @@ func (r *references) connectToChain(ctx context.Context, t target) (names []stri
 
 // Dependents returns the objects of a kind, in all namespaces, whose references lead to the cluster.
 func (c *Cluster) Dependents(
-	ctx context.Context, reader client.Reader, kind schema.GroupVersionKind,
+	ctx context.Context, s *kube.Session, kind schema.GroupVersionKind,
 ) ([]unstructured.Unstructured, error) {
-	all := newReferences(reader)
-	objects, err := kube.List(ctx, reader, kind)
+	all := newReferences(s)
+	objects, err := kube.List(ctx, s, kind)
 	return slices.DeleteFunc(objects, func(object unstructured.Unstructured) bool {
 		return !all.leadsTo(ctx, all.root(ctx, &object), c)
 	}), err

@@ -63,7 +63,6 @@ func TestIdleRolloutWaitsForNoTimeout(t *testing.T) {
 	f.ApplyManifest("rolling-restart.yaml", "$IMAGE", images.QuickGarage(f.Box), "$LEVEL", "1")
 	k := kubelets{TB: t, env: f.Garage(), ctx: f.Context(), namespace: f.Namespace}
 	k.untilReady()
-	if took := k.restart(); took > 5*time.Minute {
-		t.Errorf("the rollout took %s", took)
-	}
+
+	k.restart() // fails if the Pods are not replaced long before that timeout
 }

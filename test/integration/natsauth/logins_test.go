@@ -288,7 +288,7 @@ func TestExpiringUserKeepsWorkingAcrossRenewals(t *testing.T) {
 	defer conn.Close()
 
 	tokens := map[string]bool{}
-	lastReply := time.Now()
+	served := map[string]bool{}
 	l.Eventually(func() int {
 		current := tenant.secret("app").Data["user.creds"]
 		file.Store(&current)
@@ -300,12 +300,12 @@ func TestExpiringUserKeepsWorkingAcrossRenewals(t *testing.T) {
 		l.Expect(tenant.user("app").Conditions).To(gomega.HaveEach(gomega.HaveField("Status", gomega.BeEquivalentTo("True"))))
 
 		if request(conn, "ping") == "served" {
-			lastReply = time.Now()
+			served[token] = true
 		}
-		l.Expect(time.Since(lastReply)).To(gomega.BeNumerically("<", 10*time.Second))
-		return len(tokens) - 1
+		return len(served) - 1
 	}, 4*time.Minute, time.Second).Should(gomega.Equal(3))
 
+	l.Expect(served).To(gomega.Equal(tokens))
 	l.Expect(conn.Stats().Reconnects).To(gomega.BeNumerically(">", 0))
 	l.Expect(copied.IsClosed()).To(gomega.BeTrue())
 

@@ -5,10 +5,13 @@ package plugin
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
@@ -22,7 +25,7 @@ func TestPlanShowsTheDefaultReplicasAndTheWaitForAReplica(t *testing.T) {
 	for _, server := range servers {
 		natsenv.Start(f.Test, server)
 	}
-	f.connectTo(servers[0])
+	js := f.connectTo(servers[0])
 	f.Must(f.apply(manifest("NatsConnection", "demo", fmt.Sprintf("servers: [%q]", servers[0].Client))))
 	f.runJetStreamController()
 	stream := func(maxAge string) string {
@@ -34,8 +37,13 @@ func TestPlanShowsTheDefaultReplicasAndTheWaitForAReplica(t *testing.T) {
 	f.await("status", 0, "NatsStream 1/1")
 
 	f.Must(servers[2].Stop())
-	raise := "plan -f " + f.file(stream("24h"))
-	f.Eventually(func() string { return f.run(raise).stdout }).
+	f.Eventually(func() (bool, error) {
+		stream, err := js.Stream(f.Context(), "s")
+		isMissed := func(peer *jetstream.PeerInfo) bool { return peer.Offline || peer.Active > 10*time.Second }
+		return err == nil && slices.ContainsFunc(stream.CachedInfo().Cluster.Replicas, isMissed), err
+	}).Should(gomega.BeTrue())
+
+	f.Expect(f.run("plan -f " + f.file(stream("24h"))).stdout).
 		Should(gomega.MatchRegexp(`(?s)Wait.*down or behind on .*older\s+than\s+20s.*Update`))
 }
 

@@ -1,8 +1,8 @@
 package damage
 
 import (
+	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
@@ -151,7 +151,7 @@ func (r Result) Waits(snap observe.Snapshot, repair *v1beta1.RepairStatus) []wai
 		for _, id := range misled {
 			w = w.With(StepDown(id, sources[0]))
 		}
-		title, _, _ := strings.Cut(d.Message, ": ")
+		title := cmp.Or(snap.Settled.Replicas[d.GroupReference].Title, "stream "+d.Account+"/"+d.Stream)
 		waits = append(waits, wait.Operation{Name: Operation, Step: title}.Waits(w)...)
 	}
 	return waits
