@@ -133,8 +133,8 @@ type sighting struct {
 	store string
 	// process is the ID of its server.
 	process string
-	// wasStopped is true once that process has been asked to stop.
-	wasStopped bool
+	// wasStopped is true once that process has been asked to stop, and wasLost if it fell silent before that.
+	wasStopped, wasLost bool
 	// removed counts the sequences that the replica lacked at the time at.
 	removed uint64
 	at      time.Time
@@ -200,7 +200,7 @@ func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances,
 		}
 		h.noteLate(g, snap)
 		h.noteStops(snap)
-		h.noteRestarts(g, snap, now)
+		h.noteRestarts(g, entry, snap, now)
 		h.noteChanges(g, snap, now)
 		h.noteRemovals(g, now)
 		h.noteMissedPurge(g)

@@ -42,19 +42,24 @@ func isStopping(snap observe.Snapshot, server string) bool {
 	return isTerminating || ptr.Deref(snap.Cluster.Status.Rollout, v1beta1.RolloutStatus{}).Current == server
 }
 
-// noteStops marks the sightings of the processes that have been asked to stop.
+// noteStops marks the sightings of the processes that have been asked to stop. The Pod of a dead Node is deleted in the
+// same way, but its process has saved nothing.
 func (h *history) noteStops(snap observe.Snapshot) {
 	for server, seen := range h.sightings {
-		if isStopping(snap, server) {
+		switch {
+		case seen.wasStopped || seen.wasLost:
+		case isStopping(snap, server):
 			seen.wasStopped = true
-			h.sightings[server] = seen
+		default:
+			seen.wasLost = !snap.Reports(server)
 		}
+		h.sightings[server] = seen
 	}
 }
 
 // noteRestarts records the replicas whose process has changed. It must precede noteChanges, which updates the
-// sightings.
-func (h *history) noteRestarts(g replicas.Group, snap observe.Snapshot, now time.Time) {
+// sightings. A crash does not explain the messages that the stream's entry already lists as missing on the others.
+func (h *history) noteRestarts(g replicas.Group, entry v1beta1.DamagedStream, snap observe.Snapshot, now time.Time) {
 	if g.Agrees() { // the counts of a replica that is still replaying can agree by chance
 		maps.DeleteFunc(h.restarts, func(_ string, r restart) bool { return now.Sub(r.at) > confirmTime })
 		h.unpurged = nil
@@ -63,15 +68,16 @@ func (h *history) noteRestarts(g replicas.Group, snap observe.Snapshot, now time
 	for _, r := range g.Current() {
 		before := h.sightings[r.Server]
 		process := snap.Settled.Servers[r.Server].ID
+		wasFuller := replicas.LacksMessages(entry.Reason) && slices.Contains(entry.Intact, r.Server)
 		switch {
 		case r.InMemory:
 		case before.process == "" && h.processes[r.Server] != process && hasCrashedLast(g, r.Server, snap):
-			h.restarts[r.Server] = restart{at: now, isCrash: true}
+			h.restarts[r.Server] = restart{at: now, isCrash: !wasFuller}
 		case before.process != "" && before.process != process:
 			hasItsFiles := before.store == storeOf(r, snap)
 			h.restarts[r.Server] = restart{
 				at:            now,
-				isCrash:       hasItsFiles && !before.wasStopped,
+				isCrash:       hasItsFiles && !before.wasStopped && !wasFuller,
 				mayUndoChange: h.removedAt.After(before.at.Add(-replayWindow)),
 				removed:       before.removed,
 			}

@@ -62,6 +62,16 @@ func TestPurgedMessagesThatACrashBringsBackAreReported(t *testing.T) {
 			l.servers["c"].uptime = time.Hour
 			l.trim(900, 1, 900)
 		}},
+		"the Pod of a dead Node is deleted": {want: []string{"b"}, events: func(l *timeline) {
+			l.servers["b"].isDown = true
+			l.poll(time.Minute)
+			l.cluster.Status.Rollout = &v1beta1.RolloutStatus{Current: "b"}
+			l.poll(time.Second)
+			l.cluster.Status.Rollout = nil
+			l.servers["b"].isDown = false
+			l.crash("b")
+			l.trim(900, 1, 900)
+		}},
 		"a purge of one subject": {want: []string{"b"}, events: func(l *timeline) {
 			l.crash("b")
 			l.leaveGaps(50, 0, 50)
@@ -139,6 +149,21 @@ func TestLostBlockIsNoMissedPurgeOfTheOthers(t *testing.T) {
 		gomega.NewWithT(t).Expect(l.cluster.Status.SuspectedStreams).To(gomega.HaveExactElements(
 			gomega.HaveField("Reason", v1beta1.ReasonMessagesMissing)), name)
 	}
+}
+
+func TestCrashOfTheOnlyCompleteReplicaIsNoMissedPurge(t *testing.T) {
+	l := unlimited()
+	l.hasSidecars = false
+	l.trim(1, 300, 300)
+	l.settle()
+	l.tracker = &Tracker{}
+	l.settle()
+
+	l.crash("a")
+	l.settle()
+
+	gomega.NewWithT(t).Expect(replicas.Entries(l.cluster.Status)).To(gomega.HaveExactElements(
+		gomega.HaveField("Intact", gomega.ConsistOf("a"))))
 }
 
 func TestReplicaWithPurgedMessagesNeverLeadsAndOutlastsTheTracker(t *testing.T) {

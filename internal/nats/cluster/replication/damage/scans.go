@@ -171,7 +171,7 @@ func inherit(d, previous v1beta1.DamagedStream, g replicas.Group) v1beta1.Damage
 	d.Missing = cmp.Or(previous.Missing, d.Missing)
 	wasProvenByRaft := len(previous.Unloaded) > 0
 	hadProvenLoss := replicas.LacksMessages(previous.Reason) && !replicas.IsSuspected(previous) && !wasProvenByRaft
-	if hadProvenLoss || hasCorruptReplica(d) {
+	if (hadProvenLoss && d.Reason != v1beta1.ReasonPurgeMissed) || hasCorruptReplica(d) {
 		d.Suspected = nil
 	}
 	if replicas.LacksMessages(previous.Reason) && d.Reason == v1beta1.ReasonRaftStateCorrupt {
