@@ -43,11 +43,12 @@ func Retry(ctx context.Context, attempt func() error) error {
 
 	plan := backoff{patience: patience}
 	for {
+		began := time.Now()
 		err := attempt()
 		if err == nil || ctx.Err() != nil || isPermanent(err) {
 			return err
 		}
-		delay, hasNext := plan.next(IsOutage(err))
+		delay, hasNext := plan.next(IsOutage(err), time.Since(began))
 		switch {
 		case !hasNext && IsOutage(err):
 			return Final(err)
@@ -73,14 +74,19 @@ type backoff struct {
 	since              time.Time
 }
 
-// next records a failed attempt, and returns the delay before the next one.
-func (b *backoff) next(isOutage bool) (delay time.Duration, hasNext bool) {
+// next records a failed attempt that took that long, and returns the delay before the next one.
+func (b *backoff) next(isOutage bool, took time.Duration) (delay time.Duration, hasNext bool) {
 	if !isOutage {
 		b.unanswered = 0
 		b.others++
 		return retryDelays[min(b.others, len(retryDelays))-1], b.others <= len(retryDelays)
 	}
 
+	// After an attempt that ran for a long time, this is another outage.
+	if b.unanswered > 0 && took > defaultPatience && b.others < len(retryDelays) {
+		b.unanswered = 0
+		b.others++
+	}
 	if b.unanswered == 0 {
 		b.since = time.Now()
 	}

@@ -46,6 +46,9 @@ func TestRetryOutlastsAnOutageOfAMinute(t *testing.T) {
 				<-time.After(time.Hour)
 				outages--
 				end = time.Now().Add(time.Minute)
+				if outages == 0 {
+					return outage
+				}
 				return io.ErrUnexpectedEOF
 			})
 			if err != nil {
