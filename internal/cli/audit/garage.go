@@ -81,8 +81,7 @@ type garageCluster struct {
 
 func (c garageCluster) replicas(context.Context) (string, error) {
 	hasTooFew := render.Factor(c.object) < minReplicas
-	return when(hasTooFew, "With fewer than three replicas, requests fail during every restart, and a failed overwrite "+
-		"can lose the object."), nil
+	return when(hasTooFew, "With fewer than three replicas, requests fail during every restart."), nil
 }
 
 func (c garageCluster) grants(ctx context.Context) (string, error) {
@@ -100,6 +99,10 @@ func (c garageCluster) grants(ctx context.Context) (string, error) {
 }
 
 func (c garageCluster) gracePeriod(context.Context) (string, error) {
+	if keepsOverwrittenObjects := c.checkVersions(risks.OfGarageVersion) == ""; keepsOverwrittenObjects {
+		return "", nil
+	}
+
 	return c.podsWith("Evicting these Pods can lose objects that are being overwritten", func(pod *corev1.Pod) bool {
 		// No rollout restarts such a Pod, and the check of persistence reports it.
 		keepsPeriod := pod.Labels[v1beta2.LabelTier] != v1beta2.TierGateway && render.EphemeralVolume(pod.Spec) != ""

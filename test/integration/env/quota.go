@@ -22,13 +22,44 @@ func (f *Fixture) RefusePod(statefulSet string) (lift func()) {
 	quota.Status = corev1.ResourceQuotaStatus{Hard: none, Used: none}
 	f.Must(f.Client.Status().Update(f.Context(), quota))
 
+	f.deleteRefusedPod(statefulSet, "exceeded quota")
+	return func() { f.Must(f.Client.Delete(f.Context(), quota)) }
+}
+
+const initContainerPolicy = `
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: %[1]s}
+spec:
+  matchConstraints:
+    namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: %[1]s}}
+    resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods]}]
+  validations: [{expression: "!has(object.spec.initContainers)", message: unknown image}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: %[1]s}
+spec: {policyName: %[1]s, validationActions: [Deny]}
+`
+
+// RefuseInitContainers is like RefusePod, with a policy that admits the namespace's Pods without init containers.
+func (f *Fixture) RefuseInitContainers(statefulSet string) {
+	f.Helper()
+	for _, object := range Decode(f.TB, fmt.Appendf(nil, initContainerPolicy, f.Namespace)) {
+		f.Must(f.Client.Create(f.Context(), object))
+	}
+	f.deleteRefusedPod(statefulSet, "unknown image")
+}
+
+func (f *Fixture) deleteRefusedPod(statefulSet, cause string) {
+	f.Helper()
 	pod := Get(f, statefulSet+"-0", &corev1.Pod{})
 	var refusal error
 	f.Eventually(func() error {
 		probe := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: pod.Name}, Spec: pod.Spec}
 		refusal = f.Client.Create(f.Context(), probe, client.DryRunAll)
 		return refusal
-	}).Should(gomega.MatchError(gomega.ContainSubstring("exceeded quota")))
+	}).Should(gomega.MatchError(gomega.ContainSubstring(cause)))
 
 	f.Must(f.Client.Delete(f.Context(), pod))
 	f.Must(f.Client.Create(f.Context(), &corev1.Event{
@@ -38,7 +69,6 @@ func (f *Fixture) RefusePod(statefulSet string) (lift func()) {
 		Reason:         "FailedCreate",
 		Message:        fmt.Sprintf("create Pod %s in StatefulSet %s failed error: %v", pod.Name, statefulSet, refusal),
 	}))
-	return func() { f.Must(f.Client.Delete(f.Context(), quota)) }
 }
 
 // AwaitRefusal waits until the object asks its user to deal with the quota of RefusePod.

@@ -130,3 +130,20 @@ func TestGarageStartsWithoutALauncherThatDoesNotRun(t *testing.T) {
 	f.Expect(env.Get(f, "garage-storage-0-0", &corev1.Pod{}).Spec.InitContainers).To(gomega.BeEmpty())
 	f.Expect(cluster.Status.Warnings).To(gomega.ContainElement(gomega.ContainSubstring("limit of open files")))
 }
+
+func TestGarageStartsWithoutALauncherThatAPolicyRefuses(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	f := newFixture(t)
+	f.startKubelet(kubelet.Options{Servers: kubelet.DefaultGarageFromEnv(t)})
+	f.startController(controllerOptions{})
+	cluster := f.cluster(singleNode)
+	f.awaitReady(cluster)
+
+	f.RefuseInitContainers(firstNode)
+
+	f.Eventually(func() []string { return env.Get(f, cluster.Name, cluster).Status.Warnings }, 3*time.Minute).
+		Should(gomega.ContainElement(gomega.ContainSubstring("limit of open files")))
+	f.awaitReady(cluster)
+}

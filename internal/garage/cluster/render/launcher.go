@@ -55,6 +55,8 @@ type Deployed struct {
 	Unchanged time.Duration
 	// Restarts is true if the operator is about to replace the Pod although it is up to date.
 	Restarts bool
+	// IsRefused is true if a policy does not admit the Pod.
+	IsRefused bool
 }
 
 // isRestartDue reports whether the Pod is replaced anyway, so that a new launcher costs no restart.
@@ -79,7 +81,12 @@ func (d Deployed) runsLauncher(image string) bool {
 
 // failedLauncher returns the image of a launcher that keeps the Pod from starting, or "".
 func (d Deployed) failedLauncher() string {
-	if d.Pod == nil || pods.Ready(d.Pod) {
+	switch {
+	case d.Pod == nil && d.IsRefused:
+		return d.Template[AnnotationLauncher]
+	case d.Pod != nil && lacksRoomForLauncher(d.Pod.Spec): // a LimitRange has added the limit
+		return d.Pod.Annotations[AnnotationLauncher]
+	case d.Pod == nil || pods.Ready(d.Pod):
 		return ""
 	}
 
@@ -106,13 +113,11 @@ func launchOf(annotations map[string]string) launch {
 
 // chooseLaunch returns how the members of one workload start. The launcher is not part of the revision: a workload
 // keeps the one that it has until its Pod is replaced for another reason. A launcher that does not run is left out
-// until the revision changes or the user requests a restart. One Kubernetes Node that cannot pull the current image is
-// no reason to restart a pool whose other members run it.
+// until the operator's image changes or the user requests a restart. One Kubernetes Node that cannot pull the current
+// image is no reason to restart a pool whose other members run it.
 func (p *Plan) chooseLaunch(out *Node, members []Deployed) launch {
 	first := deref(lists.Find(members, func(d Deployed) bool { return d.Template != nil }))
-	attempt := digest.Of([]any{
-		p.operatorImage, p.defaults.ImageSource, out.ConfigHash, out.PodSpecHash, first.Template[restartedAt],
-	})[:hashLength]
+	attempt := digest.Of([]any{p.operatorImage, p.defaults.ImageSource, first.Template[restartedAt]})[:hashLength]
 
 	fails := func(d Deployed) bool { return d.failedLauncher() != "" }
 	isAvailable := slices.ContainsFunc(members, func(d Deployed) bool { return d.runsLauncher(p.operatorImage) })

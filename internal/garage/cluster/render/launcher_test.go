@@ -7,6 +7,7 @@ import (
 
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
@@ -91,6 +92,22 @@ func TestLauncherChangesOnlyWithARestartOrAFailure(t *testing.T) {
 		"cannot be pulled":   {runs: current, change: failPull, want: ""},
 		"first pull failed":  {runs: current, change: failPullOnce, want: current},
 		"cannot be executed": {runs: current, change: cannotExecute, want: ""},
+		"refused by a policy": {
+			runs: current,
+			change: func(d *render.Deployed) {
+				d.Pod = nil
+				d.IsRefused = true
+			},
+			want: "",
+		},
+		"limited by a LimitRange": {
+			runs: current,
+			change: func(d *render.Deployed) {
+				limits := corev1.ResourceList{corev1.ResourceEphemeralStorage: resource.MustParse("50Mi")}
+				d.Pod.Spec.Containers = []corev1.Container{{Resources: corev1.ResourceRequirements{Limits: limits}}}
+			},
+			want: "",
+		},
 		"spec edited": {
 			runs: "",
 			change: func(d *render.Deployed) {
@@ -120,6 +137,9 @@ func TestFailedLauncherIsTriedAgainOnRequest(t *testing.T) {
 	failPull(&failing)
 	direct := deployedAs(renderOver(t, in, failing))
 
+	g.Expect(pod(renderOver(t, in, direct)).InitContainers).To(gomega.BeEmpty())
+
+	in.Cluster.Spec.Storage.PodAnnotations = map[string]string{"edited": "true"}
 	g.Expect(pod(renderOver(t, in, direct)).InitContainers).To(gomega.BeEmpty())
 
 	requestRestart(&direct)

@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 )
 
 // setLauncher gives the input what it needs to choose each workload's launcher.
@@ -24,6 +25,7 @@ func setLauncher(in *render.Input, snap observe.Snapshot, operatorImage string, 
 			Pod:       node.Pod,
 			Unchanged: now.Sub(lastTransition(node.Pod)),
 			Restarts:  node.NeedsRestart() && !node.GarageNode.InPool(), // a new template would restart the whole pool
+			IsRefused: scheduling.IsRefusedByPolicy(snap.Cluster.Status.Waits, node.Name()),
 		}
 	}
 }
