@@ -34,6 +34,10 @@ func (a *agent) prune(ctx context.Context) error {
 	var group errgroup.Group
 	group.SetLimit(repository.SmallTransfers)
 	for _, c := range copies {
+		if c.Unfinished { // a restore refuses it
+			a.result.Missing = append(a.result.Missing, c.Failed("its only copies are of an unfinished restore or copy"))
+			continue
+		}
 		group.Go(func() error {
 			rotation, err := a.repo.Rotation(ctx, c)
 			c.Checked = rotation.Oldest

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -60,10 +61,29 @@ func (r *restore) summary() string {
 	if slices.ContainsFunc(r.Status.Items, func(item v1alpha1.Item) bool { return item.Run != r.Status.Run }) {
 		message += " Some copies are from earlier runs: see status.items."
 	}
-	if slices.ContainsFunc(r.Status.Items, func(item v1alpha1.Item) bool { return item.Problem != "" }) {
+	if slices.ContainsFunc(r.Status.Items, hasProblem(task.Bucket)) {
 		message += " Some buckets lack a website, aliases or permissions that no manifest declares: see status.items."
 	}
 	return message
+}
+
+func hasProblem(kind task.Kind) func(v1alpha1.Item) bool {
+	return func(item v1alpha1.Item) bool { return item.Kind == string(kind) && item.Problem != "" }
+}
+
+// warnOfEarlyEnds marks the restored streams that no copy brings up to spec.until. found is the inspection's result.
+func (r *restore) warnOfEarlyEnds(restored []task.Item, found task.Result) []task.Item {
+	until := r.object.Spec.Until
+	for i, item := range restored {
+		chosen := lists.FirstOrZero(found.Items, func(c task.Item) bool {
+			return c.Kind == task.Stream && c.Kind == item.Kind && c.Source == item.Source && c.Name == item.Name
+		})
+		started := runOf(found.Runs, chosen.Run).Started
+		if until != nil && chosen.Run != "" && len(chosen.Later) == 0 && started.Before(until.Time) {
+			restored[i].Problem = "it ends with its copy in run " + chosen.Run + ", before the requested time"
+		}
+	}
+	return restored
 }
 
 // describeUntil says what a restore as of a time has brought back, and what it cannot.
@@ -78,6 +98,9 @@ func (r *restore) describeUntil() string {
 	}
 	if !slices.ContainsFunc(r.Status.Runs, isLater) {
 		return " No backup is newer than " + moment + ", so the messages since the last backup are missing."
+	}
+	if slices.ContainsFunc(r.Status.Items, hasProblem(task.Stream)) {
+		return " Some streams lack their messages up to " + moment + ": see status.items."
 	}
 	if restoresOnlyObjects(r.object.Spec) {
 		return " Each has the last content from before " + moment + " that a backup has."
@@ -194,7 +217,7 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 	}
 
 	r.recordObjects(result.ObjectResults)
-	r.recordItems(r.warnOfWithheld(result.Items))
+	r.recordItems(r.warnOfEarlyEnds(r.warnOfWithheld(result.Items), found))
 	r.recordFailure(result)
 	r.finish(len(result.Items) > 0)
 	return nil

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
@@ -65,7 +66,7 @@ func (r *Repository) loadAndExpirePins(ctx context.Context, now time.Time) (pins
 	for _, name := range names {
 		_, stamp, _ := strings.Cut(name, ".")
 		expiry, err := strconv.ParseInt(stamp, 10, 64)
-		if err != nil { // the file is not a pin
+		if err != nil || pinsFolder+"/"+name == guardPin { // the file pins nothing
 			continue
 		}
 
@@ -208,14 +209,30 @@ func (p pruner) collect(ctx context.Context, before Catalog, stored []string) er
 		return isNeeded
 	}
 
-	for _, run := range stored {
-		if catalog.Find(run).hasAllCopies() { // its files all have an entry
-			continue
-		}
+	hasEntryForEachFile := func(run string) bool { return catalog.Find(run).hasAllCopies() }
+	err = p.sweepRuns(ctx, slices.DeleteFunc(stored, hasEntryForEachFile), keeps)
+	return cmp.Or(err, unknown)
+}
+
+// maxSweeps is the number of folders that are listed one by one. An item that keeps growing needs the folder of every
+// run that it has ever had.
+const maxSweeps = 16
+
+// sweepRuns sweeps the data folders of the runs, and no others.
+func (p pruner) sweepRuns(ctx context.Context, runs []string, keeps func(name string) bool) (err error) {
+	if len(runs) > maxSweeps && !p.IsVolume() {
+		swept := sets.New(runs...)
+		return p.sweep(ctx, runsFolder, func(name string) bool {
+			run, _, _ := splitPath(name)
+			return !swept.Has(run) || keeps(name)
+		})
+	}
+
+	for _, run := range runs {
 		sweepErr := p.sweep(ctx, runsFolder+"/"+run, keeps)
 		err = cmp.Or(err, sweepErr)
 	}
-	return cmp.Or(err, unknown)
+	return err
 }
 
 // hasAllCopies reports whether a run, which may be nil, has ended without a failure, and has lost no copy since.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // suspectShrinkage is the factor by which an item must shrink for a restore to ask which copy the user wants.
@@ -82,6 +83,7 @@ func beforeLoss(verified []Copy, vanished bool, choice task.Choice) (int, string
 		factor = collapse
 	}
 	if i := slices.IndexFunc(verified, func(c Copy) bool { return c.Weight > factor*newest.Weight }); i != -1 {
+		i = startOfDecline(verified, i)
 		return i, "its newest copy has less than half the entries of that in " + verified[i].Run
 	}
 
@@ -100,6 +102,17 @@ func beforeLoss(verified []Copy, vanished bool, choice task.Choice) (int, string
 		return 0, why
 	}
 	return i, why
+}
+
+// startOfDecline returns the index of the copy from before the decline during which copy i was taken. It returns i if
+// there was none, or if that copy has at most a tenth more, because going back also loses what was written in between.
+func startOfDecline(newestFirst []Copy, i int) int {
+	c := newestFirst[i]
+	peak := lists.FirstOrZero(withoutDeclines(newestFirst), func(other Copy) bool { return other.Run <= c.Run })
+	if peak.Weight <= c.Weight+c.Weight/10 {
+		return i
+	}
+	return slices.IndexFunc(newestFirst, func(other Copy) bool { return other.Run == peak.Run })
 }
 
 // checkWriter doubts the first copy if a schedule in a rehearsal cluster may have written it.

@@ -115,15 +115,15 @@ func Expired(copies []Copy, policy task.Retention, now time.Time) (expired []str
 
 	// A held copy can be months old, so it does not replace the spare of the copies that the policy keeps.
 	spares := []string{
-		spareCopy(covered, func(run string) bool { return kept[run] }),
-		spareCopy(covered, func(run string) bool { return kept[run] || held[run] != "" }),
+		spareCopy(covered, policy, func(run string) bool { return kept[run] }),
+		spareCopy(covered, policy, func(run string) bool { return kept[run] || held[run] != "" }),
 	}
 	return slices.DeleteFunc(expired, func(run string) bool { return slices.Contains(spares, run) }), held
 }
 
-// spareCopy returns the newest copy of another chain, if several verified copies remain and all belong to one.
-// Otherwise one damaged file would destroy them all.
-func spareCopy(newestFirst []Copy, remains func(run string) bool) string {
+// spareCopy returns the newest copy of another chain, if the verified copies that remain all belong to one. Otherwise
+// one damaged file would destroy them all. A policy that asks for a single copy gets no spare for it.
+func spareCopy(newestFirst []Copy, policy task.Retention, remains func(run string) bool) string {
 	var remaining, others []Copy
 	for _, c := range onlyFinished(onlyVerified(newestFirst)) {
 		switch {
@@ -136,7 +136,8 @@ func spareCopy(newestFirst []Copy, remains func(run string) bool) string {
 	}
 
 	isOfOtherChain := func(c Copy) bool { return c.Chain != remaining[0].Chain }
-	if len(remaining) <= 1 || slices.ContainsFunc(remaining, isOfOtherChain) {
+	isSingle := len(remaining) == 1 && policy.KeepsOne()
+	if len(remaining) == 0 || isSingle || slices.ContainsFunc(remaining, isOfOtherChain) {
 		return ""
 	}
 	if i := slices.IndexFunc(others, isOfOtherChain); i != -1 {
@@ -216,10 +217,31 @@ func hold(reasons map[string]string, newestFirst []Copy, count int) {
 	}
 
 	holdBeforeCollapse(reasons, complete, count)
+	holdBeforeCollapse(reasons, withoutDeclines(complete), count)
 	holdBeforeCollapse(reasons, verified, count)
 	if newest := slices.IndexFunc(newestFirst, func(c Copy) bool { return c.Verified }); newest != -1 {
 		holdBeforeCollapse(reasons, newestFirst[newest:], count)
 	}
+}
+
+// declineStep is the longest time between two copies that can belong to one loss.
+const declineStep = 12 * time.Hour
+
+// withoutDeclines drops the copies that were taken while the item kept shrinking, as during a mass deletion. Each of
+// them is only a little smaller than the one before, which hides the size of the loss.
+func withoutDeclines(newestFirst []Copy) (copies []Copy) {
+	for i, c := range newestFirst {
+		if i > 0 && i < len(newestFirst)-1 {
+			newer := newestFirst[i-1]
+			older := newestFirst[i+1]
+			isShrinking := newer.Weight < c.Weight && c.Weight < older.Weight
+			if isShrinking && c.Started.Sub(older.Started) <= declineStep {
+				continue
+			}
+		}
+		copies = append(copies, c)
+	}
+	return copies
 }
 
 // maxGapHolds bounds the holds for gaps that no client can have made.

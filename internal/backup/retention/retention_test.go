@@ -170,6 +170,49 @@ func TestGoodRunsOutlastAnyNumberOfPrunes(t *testing.T) {
 	}
 }
 
+// frequent is like daily, with ten minutes between the copies.
+func frequent(words string) []Copy {
+	copies := daily(words)
+	for i := range copies {
+		copies[i].Started = now.Add(-time.Duration(len(copies)-1-i) * 10 * time.Minute)
+	}
+	return copies
+}
+
+func TestLossOverSeveralRunsCountsAsOne(t *testing.T) {
+	for words, want := range map[string]string{
+		"1000 1000 750 450 150 0 0":   "b",
+		"1000 1000 750 450 150 50 50": "b",
+		"990 1010 1000 0":             "c",
+	} {
+		copies := frequent(words)
+		if run, _, _ := Choose(copies, task.BeforeLoss, ""); run != want {
+			t.Errorf("%s: chose %s, want %s", words, run, want)
+		}
+
+		for range 2 {
+			expired := expire(copies, task.Retention{KeepFor: day}, now.Add(2*day))
+			copies = slices.DeleteFunc(copies, func(c Copy) bool { return slices.Contains(expired, c.Run) })
+		}
+		if !slices.ContainsFunc(copies, func(c Copy) bool { return c.Run == want }) {
+			t.Errorf("%s: kept %v, want %s", words, copies, want)
+		}
+	}
+}
+
+func TestOnlyDailyCopyKeepsItsSpare(t *testing.T) {
+	copies := frequent("5A 5B 5B")
+	for i := range copies {
+		copies[i].Started = copies[i].Started.Add(-time.Hour) // all on one day
+	}
+
+	expired := expire(copies, task.Retention{KeepDailyFor: day}, now)
+
+	if slices.Contains(expired, "a") {
+		t.Errorf("expired %v, which makes the next run a full copy", expired)
+	}
+}
+
 func TestOldCopiesAreThinnedToOneADay(t *testing.T) {
 	const perDay = 4
 	policy := task.Retention{KeepFor: day, KeepDailyFor: 3 * day}
