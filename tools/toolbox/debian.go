@@ -1,6 +1,7 @@
 package toolbox
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -33,10 +34,19 @@ func (b *Box) Debian(ctx context.Context, suite, variant string, packages ...str
 		return "", err
 	}
 
+	// mmdebstrap ignores the host's configuration of apt, which says whether its mirror is a snapshot of an earlier day.
+	dates, err := exec.CommandContext(ctx, "apt-config", "dump", "Acquire::Check-Valid-Until").Output()
+	if err != nil {
+		return "", fmt.Errorf("apt-config: %w", err)
+	}
+
+	validity := cmp.Or(strings.TrimSpace(string(dates)), `Acquire::Check-Valid-Until "true";`)
+
 	// The mount namespace ensures that an interrupted run leaves nothing mounted.
 	cmd := exec.CommandContext(ctx, "unshare", "--mount", "mmdebstrap", "--mode=root", "--variant="+variant,
 		"--format=directory", "--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/doc/*",
-		"--dpkgopt=path-exclude=/usr/share/locale/*", "--include="+include, suite, part, "http://deb.debian.org/debian")
+		"--dpkgopt=path-exclude=/usr/share/locale/*", "--aptopt="+validity,
+		"--include="+include, suite, part, "http://deb.debian.org/debian")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("mmdebstrap: %w\n%s", err, tail(out))
 	}

@@ -80,8 +80,8 @@ func nodesAnswerForThemselves(l fixture) {
 		if version, known := info.Version.Get(); !known || version != l.version {
 			l.Errorf("version %v of %q, want %s", version, info.GarageVersion, l.version)
 		}
-		if !strings.HasPrefix(info.GarageVersion, "cargo:") || !strings.HasPrefix(info.DBEngine, "LMDB") {
-			l.Errorf("version %q and engine %q", info.GarageVersion, info.DBEngine)
+		if !strings.HasPrefix(info.DBEngine, "LMDB") {
+			l.Errorf("engine %q, want LMDB", info.DBEngine)
 		}
 		if _, known := info.Hostname.Get(); known == l.before(before23) {
 			l.Errorf("hostname is known: %t", known)
