@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -83,7 +84,8 @@ func (r *restore) warnOfEarlyEnds(restored []task.Item, found task.Result) []tas
 			restored[i].Problem = "it ends with its copy in run " + chosen.Run + ", before the requested time"
 		}
 	}
-	return restored
+	slices.SortStableFunc(restored, func(a, b task.Item) int { return cmp.Compare(b.Problem, a.Problem) })
+	return restored // the status may cut off the last ones
 }
 
 // describeUntil says what a restore as of a time has brought back, and what it cannot.

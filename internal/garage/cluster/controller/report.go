@@ -166,7 +166,7 @@ func (r *reporter) setProcesses(processes observe.Processes, at time.Time, query
 func (r *reporter) setWorkload(plan workload.Plan, rendered *render.Plan) {
 	r.report.Workload = plan
 	r.report.Compared = true
-	if plan.HasServices {
+	if plan.HasClientService {
 		r.report.Endpoints = new(rendered.Endpoints())
 	}
 }

@@ -79,14 +79,14 @@ func (d Deployed) runsLauncher(image string) bool {
 	return d.Pod != nil && pods.Ready(d.Pod) && d.Pod.Annotations[AnnotationLauncher] == image
 }
 
+// lacksRoom reports whether the Pod has a launcher, and a limit from a LimitRange that is too low for it.
+func (d Deployed) lacksRoom() bool {
+	return d.Pod != nil && d.Pod.Annotations[AnnotationLauncher] != "" && lacksRoomForLauncher(d.Pod.Spec)
+}
+
 // failedLauncher returns the image of a launcher that keeps the Pod from starting, or "".
 func (d Deployed) failedLauncher() string {
-	switch {
-	case d.Pod == nil && d.IsRefused:
-		return d.Template[AnnotationLauncher]
-	case d.Pod != nil && lacksRoomForLauncher(d.Pod.Spec): // a LimitRange has added the limit
-		return d.Pod.Annotations[AnnotationLauncher]
-	case d.Pod == nil || pods.Ready(d.Pod):
+	if d.Pod == nil || pods.Ready(d.Pod) {
 		return ""
 	}
 
@@ -119,15 +119,22 @@ func (p *Plan) chooseLaunch(out *Node, members []Deployed) launch {
 	first := deref(lists.Find(members, func(d Deployed) bool { return d.Template != nil }))
 	attempt := digest.Of([]any{p.operatorImage, p.defaults.ImageSource, first.Template[restartedAt]})[:hashLength]
 
+	// A refusal can have another cause in the spec, so it counts only until the next edit.
+	refusedAttempt := digest.Of([]any{attempt, out.PodSpecHash})[:hashLength]
+
 	fails := func(d Deployed) bool { return d.failedLauncher() != "" }
 	isAvailable := slices.ContainsFunc(members, func(d Deployed) bool { return d.runsLauncher(p.operatorImage) })
 	failsWithCurrent := func(d Deployed) bool {
 		isFaultOfNode := isAvailable && pods.AwaitsImage(d.install())
-		return fails(d) && d.failedLauncher() == p.operatorImage && !isFaultOfNode
+		return d.lacksRoom() || (fails(d) && d.failedLauncher() == p.operatorImage && !isFaultOfNode)
 	}
+	isRefused := func(d Deployed) bool { return d.IsRefused && d.Pod == nil && launchOf(d.Template).image != "" }
+	failed := launchOf(first.Template).failed
 	switch {
-	case slices.ContainsFunc(members, failsWithCurrent) || launchOf(first.Template).failed == attempt:
+	case slices.ContainsFunc(members, failsWithCurrent) || failed == attempt:
 		return launch{failed: attempt}
+	case (slices.ContainsFunc(members, isRefused) && !isAvailable) || failed == refusedAttempt:
+		return launch{failed: refusedAttempt}
 	case slices.ContainsFunc(members, fails) || slices.ContainsFunc(members, Deployed.isRestartDue):
 		return launch{image: p.operatorImage}
 	case hasRevision(first.Template, out.ConfigHash, out.PodSpecHash):

@@ -146,6 +146,21 @@ func TestFailedLauncherIsTriedAgainOnRequest(t *testing.T) {
 	g.Expect(pod(renderOver(t, in, direct)).InitContainers).To(gomega.HaveLen(1))
 }
 
+func TestRefusedPodGetsItsLauncherBackWithTheCorrectedSpec(t *testing.T) {
+	g := gomega.NewWithT(t)
+	in := launching("operator:1")
+	in.Cluster.Spec.Storage.PriorityClassName = "mistyped"
+	refused := deployedAs(first(t, in))
+	refused.Pod = nil
+	refused.IsRefused = true
+	refused.Template = deployedAs(renderOver(t, in, refused)).Template
+
+	g.Expect(pod(renderOver(t, in, refused)).InitContainers).To(gomega.BeEmpty())
+
+	in.Cluster.Spec.Storage.PriorityClassName = "correct"
+	g.Expect(pod(renderOver(t, in, refused)).InitContainers).To(gomega.HaveLen(1))
+}
+
 func TestOneNodeThatCannotPullTheLauncherDoesNotRestartItsPool(t *testing.T) {
 	g := gomega.NewWithT(t)
 	in := withStorage(t, `{nodeLocalPools: [{name: local, capacity: 1Gi, selector: {matchLabels: {pool: local}},

@@ -41,6 +41,20 @@ type Objects struct {
 	InvalidExtras *podextras.Error
 }
 
+// applyServices continues after an error, and reports whether the Service for clients follows the spec.
+func applyServices(
+	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, shared []client.Object,
+) (hasClientService bool, err error) {
+	for _, service := range slices.DeleteFunc(slices.Clone(shared), isBudget) { // package evictions applies the budget
+		_, failure := env.Applier.Apply(ctx, cluster, service)
+		if service.GetName() == render.ServiceName(cluster.Name) {
+			hasClientService = failure == nil
+		}
+		err = errors.Join(err, failure)
+	}
+	return hasClientService, err
+}
+
 // act carries out the plan. It continues after an error, so that the joined error names every object that has another
 // owner.
 func act(ctx context.Context, env step.Env, snap observe.Snapshot, objects Objects, plan Plan) error {

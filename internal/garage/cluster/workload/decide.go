@@ -49,8 +49,8 @@ type Plan struct {
 	Surplus []string
 	// Eject lists the operator-created nodes to hand over to the user under the Manual layout policy.
 	Eject []string
-	// HasServices is set by Run when it has applied the Services.
-	HasServices bool
+	// HasClientService is set by Run when it has applied the Service for clients.
+	HasClientService bool
 }
 
 // Decide returns which GarageNodes and workloads are missing, and which of them may be created now.

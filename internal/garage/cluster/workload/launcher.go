@@ -53,5 +53,6 @@ func LauncherWarnings(snap observe.Snapshot) []string {
 		return nil
 	}
 	return []string{"The operator's image did not run in the Pod of " + msgfmt.Names(names) + ", so Garage has the " +
-		"container runtime's limit of open files. Make that image available there, and request a restart"}
+		"container runtime's limit of open files. Make that image available there, allow it 256Mi of " +
+		"ephemeral storage, and request a restart"}
 }

@@ -276,9 +276,8 @@ func Run(
 	isPostponed := len(admitted.nodes) < len(plan.Create)
 	plan.Create = admitted.nodes
 
-	services := slices.DeleteFunc(slices.Clone(objects.Shared), isBudget) // package evictions applies the budget
-	servicesErr := env.Applier.ApplyAll(ctx, snap.Cluster, services)
-	plan.HasServices = servicesErr == nil
+	var servicesErr error
+	plan.HasClientService, servicesErr = applyServices(ctx, env, snap.Cluster, objects.Shared)
 	storageErr := act(ctx, env, snap, objects, plan)
 	gatewayErr := syncGateways(ctx, env, snap)
 	err = errors.Join(servicesErr, storageErr, gatewayErr)
