@@ -170,6 +170,12 @@ func (in Input) followSwap() Plan {
 			plan.Wait.Cause = "Rook's next reconcile can still use a disk that it selects. " + plan.Wait.Cause
 		}
 		return plan
+	case in.Record.Degraded && in.OSD.Exists:
+		// A reconcile that refuses the new OSD (see followStart) would then wait 20 minutes for the other OSDs to be safe
+		// to stop, which they are not without it. Rook finds the destroyed slot without the Deployment.
+		in.Record.NewDisk = in.Match.Disk
+		return in.report(Recreate, gateDiskPrepared, "Found %s, and deleted the old Deployment so that Rook creates "+
+			"a new one.", in.Match.Disk)
 	}
 	return in.trigger()
 }

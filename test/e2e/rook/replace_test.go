@@ -203,7 +203,9 @@ func (f fixture) expectIdle(id int) {
 		want.Encrypted = f.encryptsLVM()
 	}
 
-	if got := f.describe(id); got != want {
+	got := f.describe(id)
+	want.CephVersion = got.CephVersion // only a real Rook sets it
+	if got != want {
 		f.Errorf("the Deployment is %+v, want %+v", got, want)
 	}
 }
