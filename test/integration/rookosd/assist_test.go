@@ -336,7 +336,18 @@ func TestDegradedReplacementHandsTheDestroyedOSDToRook(t *testing.T) {
 
 	f.annotate(1, rookapi.AnnotationReadyForSwap, `"true"`)
 	f.commands = nil
-	f.rookProvisions(1)
+
+	// Rook's first reconcile must start the OSD, because it does not end while the other OSDs are not safe to stop.
+	f.until("the old Deployment is gone", func() bool { return !f.osd(1).Exists })
+	f.step()
+	f.Expect(f.isFenced()).To(gomega.BeFalse())
+	f.rookPrepares(1)
+	f.Expect(f.rookCreatesDeployment(1, refusesOtherUUID)).To(gomega.BeTrue())
+
+	f.Expect(f.untilEvent(1, "Completed")).To(gomega.ContainSubstring("up and in on /dev/sdnew"))
+	f.expectRunning(1, "by-rook")
+	f.expectOnlyQueries()
+	f.expectIdle()
 }
 
 func TestDegradedReplacementIsCancelledBesideRook(t *testing.T) {
