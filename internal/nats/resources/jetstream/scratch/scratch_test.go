@@ -13,9 +13,11 @@ func TestStreamCanBeCreatedRightAfterTheLastWasDeleted(t *testing.T) {
 	t.Cleanup(server.Close)
 	streams := jsapi.Client{Transport: server.Request}
 
-	for range 100 {
+	for i := range 100 {
 		_, err := streams.Create(t.Context(), "orders", config.Config{"name": "orders", "storage": "file"})
-		must.Succeed(t, err)
+		if err != nil {
+			t.Fatalf("creation %d: %v", i, err)
+		}
 		must.Succeed(t, streams.Delete(t.Context(), "orders"))
 	}
 }
