@@ -21,10 +21,13 @@ func (a *agent) copyIn(ctx context.Context) error {
 		Target: buckets.NewClient(ctx, cluster.S3), To: cluster.Buckets[0].As,
 	}
 
+	notKept := make(chan string, 1)
+	go func() { notKept <- c.NotKept(ctx) }()
+
 	survey, err := c.Run(ctx)
 	a.result.Begun = a.total.Load() > 0
 	if survey != nil {
-		survey.NotKept = c.NotKept(ctx)
+		survey.NotKept = <-notKept
 		a.result.Comparison = &survey.Comparison
 		a.result.Baseline = c.NextBaseline()
 	}

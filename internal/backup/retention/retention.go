@@ -248,7 +248,8 @@ func withoutDeclines(newestFirst []Copy) (copies []Copy) {
 const maxGapHolds = 3
 
 // holdBeforeGaps holds the copies after which the gaps grew most, until the stream is as complete again. Clients can
-// delete messages all the time, so the gaps that they may have made hold only one copy.
+// delete messages all the time, so the gaps that they may have made hold only two copies: that before the largest
+// growth, and that before the latest, which an older and larger deletion would otherwise hide for good.
 func holdBeforeGaps(reasons map[string]string, newestFirst []Copy) {
 	allowed := map[string]int{}
 	unexplained := map[string]int{}
@@ -262,6 +263,9 @@ func holdBeforeGaps(reasons map[string]string, newestFirst []Copy) {
 		default:
 			unexplained[c.Run] = more
 		}
+	}
+	if len(allowed) > 0 {
+		reasons[slices.Max(slices.Collect(maps.Keys(allowed)))] = LastComplete
 	}
 	holdLargest(reasons, allowed, 1)
 	holdLargest(reasons, unexplained, maxGapHolds)
