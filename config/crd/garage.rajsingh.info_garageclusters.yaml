@@ -2081,7 +2081,8 @@ spec:
                   rpcTimeout:
                     description: |-
                       rpcTimeout is the timeout for RPC calls, a duration from 1ms to 24h. A longer timeout makes drains take longer.
-                      Defaults to 5m. Changing it restarts the nodes one at a time. It cannot change during a drain.
+                      Defaults to 90s in a cluster that was created with Garage 2.6 or later, LMDB and a single site, and otherwise to 5m.
+                      Changing it restarts the nodes one at a time. It cannot change during a drain.
                     maxLength: 32
                     minLength: 2
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ns|us|ms|s|m|h))+$
@@ -6549,6 +6550,11 @@ spec:
                     description: |-
                       securityContextsAsWritten is true if the nodes first ran without the defaults for their security contexts, for
                       example under another operator. They then get only fsGroupChangePolicy, so that they can still read their files.
+                    type: boolean
+                  shortRPCTimeout:
+                    description: |-
+                      shortRPCTimeout is true if the nodes first ran with the shorter default of spec.network.rpcTimeout, and no metadata
+                      snapshot has outlasted it.
                     type: boolean
                 type: object
               poolActivationUid:

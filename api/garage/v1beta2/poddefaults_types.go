@@ -14,6 +14,10 @@ type PodDefaults struct {
 	// example under another operator. They then get only fsGroupChangePolicy, so that they can still read their files.
 	// +optional
 	SecurityContextsAsWritten bool `json:"securityContextsAsWritten,omitempty"`
+	// shortRPCTimeout is true if the nodes first ran with the shorter default of spec.network.rpcTimeout, and no metadata
+	// snapshot has outlasted it.
+	// +optional
+	ShortRPCTimeout bool `json:"shortRPCTimeout,omitempty"`
 }
 
 // PodDefaultsResources are the default resources of a container.

@@ -4,22 +4,25 @@ package garage
 
 import (
 	"crypto/rand"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// shortRPCTimeout would end most requests to a dead node within 45 seconds.
+// shortRPCTimeout is far below the operator's default.
 const shortRPCTimeout = 30 * time.Second
 
-// The RPC timeout includes the time for which a block shares the link with other blocks. That is why the operator keeps
-// Garage's default.
-func TestOnlyAShortRPCTimeoutFailsUploadsOnASaturatedLink(t *testing.T) {
+// The RPC timeout includes the time for which a block shares the link with other blocks. That rules out a timeout that
+// would end every request to a dead node within 45 seconds.
+func TestOperatorsRPCTimeoutFailsNoUploadOnASaturatedLink(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 
@@ -27,8 +30,10 @@ func TestOnlyAShortRPCTimeoutFailsUploadsOnASaturatedLink(t *testing.T) {
 		settings  map[string]any
 		wantError bool
 	}{
-		"default": {settings: map[string]any{"block_size": 1 << 20}},
-		"short": {
+		"operator's default": {
+			settings: map[string]any{"block_size": 1 << 20, "rpc_timeout_msec": render.ShortRPCTimeout.Milliseconds()},
+		},
+		"shorter": {
 			settings:  map[string]any{"block_size": 1 << 20, "rpc_timeout_msec": shortRPCTimeout.Milliseconds()},
 			wantError: true,
 		},
@@ -58,5 +63,22 @@ func TestOnlyAShortRPCTimeoutFailsUploadsOnASaturatedLink(t *testing.T) {
 				t.Errorf("an upload failed = %t, want %t", hasError, tc.wantError)
 			}
 		})
+	}
+}
+
+func TestSnapshotThatOutlastsTheRPCTimeoutIsRecognized(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	settings := map[string]any{"replication_factor": 1, "rpc_timeout_msec": 1}
+	servers := startReal(t, must.Return(realgarage.Default())(t), realgarage.Options{
+		Nodes: 1, Settings: func(int) map[string]any { return settings },
+	})
+	l := fixture{T: t, cluster: servers, nodes: 1}
+	l.callLog = &callLog{by: servers.transport(), endpoints: map[string]bool{}}
+
+	_, err := l.client(0).CreateMetadataSnapshot(t.Context())
+
+	if !errors.Is(err, adminapi.ErrSlowSnapshot) {
+		t.Errorf("err = %v, want ErrSlowSnapshot", err)
 	}
 }

@@ -57,7 +57,7 @@ func BenchmarkKubelets(b *testing.B) {
 	run("3", func(k kubelets) { k.rollouts(3) })
 	run("6", func(k kubelets) { k.rollouts(6) })
 	run("evict", kubelets.evictions)
-	run("power", kubelets.powerLoss) // last, because the Kubernetes node stays off
+	run("power", kubelets.powerLoss)
 }
 
 // kubelets is a running test or benchmark, and the namespace of one of its GarageClusters.

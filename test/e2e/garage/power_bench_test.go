@@ -6,7 +6,9 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"sync"
@@ -16,7 +18,10 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
@@ -26,10 +31,10 @@ const (
 	clientPeriod   = powerLossAfter + 95*time.Second
 
 	uploadSize, uploadInterval = 32 << 20, 6 * time.Second
-	smallSize, smallInterval   = 1 << 10, 500 * time.Millisecond
+	smallSize, smallInterval   = 16 << 10, 500 * time.Millisecond
 )
 
-// A writer puts one object repeatedly through one member, with the SDK's default retries and timeouts.
+// A writer puts and gets one object repeatedly through one member, with the SDK's default retries and timeouts.
 type writer struct {
 	metric   string
 	client   *s3.Client
@@ -39,7 +44,7 @@ type writer struct {
 }
 
 // powerLoss kills a Kubernetes node that runs a member of two clusters, one of them with network.tcpRetries. It reports
-// the longest time that a write through a surviving member took.
+// the longest time that a request through a surviving member took, and the time of the catch-up afterwards.
 func (k kubelets) powerLoss() {
 	var nodes corev1.NodeList
 	must.Succeed(k, k.env.Client.List(k.ctx, &nodes))
@@ -69,7 +74,7 @@ func (k kubelets) powerLoss() {
 			if err != nil {
 				k.Errorf("%s: err = %v, want nil", w.metric, err)
 			}
-			k.Logf("%s: the longest write took %s", w.metric, pause)
+			k.Logf("%s: the longest request took %s", w.metric, pause)
 			mu.Lock()
 			defer mu.Unlock()
 			longest[w.metric] = max(longest[w.metric], pause)
@@ -83,6 +88,33 @@ func (k kubelets) powerLoss() {
 	for metric, pause := range longest {
 		k.report(pause.Seconds(), metric)
 	}
+
+	clusters["tcpRetries"].remove()
+	clusters["default"].catchUp(victim)
+}
+
+// catchUp starts a Kubernetes node under writes. It reports the time until FullyReplicated, for which check-node waits.
+func (k kubelets) catchUp(node string) {
+	ctx, cancel := context.WithCancel(k.ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	w := k.writers("")[0]
+	running.Go(func() {
+		for ctx.Err() == nil {
+			_, _ = w.run(ctx, "meanwhile") // powerLoss has judged the requests
+		}
+	})
+
+	start := time.Now()
+	must.Succeed(k, k.env.Cluster.StartNode(k.ctx, node))
+	_, err := k.env.UntilGarage(k.ctx, 25*time.Minute, k.namespace, "fully replicated",
+		func(garage *v1beta2.GarageCluster) (bool, string) {
+			found := meta.FindStatusCondition(garage.Status.Conditions, v1beta2.ConditionFullyReplicated)
+			return found != nil && found.Status == metav1.ConditionTrue, fmt.Sprint(found)
+		})
+	must.Succeed(k, err)
+	k.report(time.Since(start).Seconds(), "catch-up-s")
 }
 
 // writers returns a writer of small objects for each surviving member, and one uploader.
@@ -118,27 +150,36 @@ func (k kubelets) writers(name string) []writer {
 	return append(writers, uploader)
 }
 
-// run returns the longest time from the first attempt of a write until one succeeded.
+// run returns the longest time from the first attempt of a request until one succeeded.
 func (w writer) run(ctx context.Context, key string) (longest time.Duration, err error) {
 	body := make([]byte, w.size)
-	_, _ = rand.Read(body) // never fails
+	put := func() error {
+		_, _ = rand.Read(body) // never fails
+		_, err := w.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &w.bucket, Key: &key, Body: bytes.NewReader(body)})
+		return err
+	}
+	get := func() error {
+		object, err := w.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &w.bucket, Key: &key})
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(io.Discard, object.Body)
+		return errors.Join(err, object.Body.Close())
+	}
+
 	tick := time.NewTicker(w.interval)
 	defer tick.Stop()
-
 	for end := time.Now().Add(clientPeriod); time.Now().Before(end); <-tick.C {
-		start := time.Now()
-		for {
-			_, err := w.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &w.bucket, Key: &key, Body: bytes.NewReader(body)})
-			if err == nil {
-				break
+		for _, request := range []func() error{put, get} {
+			start := time.Now()
+			for err := request(); err != nil; err = request() {
+				if ctx.Err() != nil {
+					return time.Since(start), err
+				}
+				<-time.After(smallInterval)
 			}
-			if ctx.Err() != nil {
-				return time.Since(start), err
-			}
-			<-time.After(smallInterval)
+			longest = max(longest, time.Since(start))
 		}
-
-		longest = max(longest, time.Since(start))
 	}
 	return longest, nil
 }

@@ -96,6 +96,7 @@ spec:
         'garage.rajsingh.info/rollout-adoption-fence',
         'garage.rajsingh.info/s3-member',
         'garage.rajsingh.info/scale-target',
+        'garage.rajsingh.info/short-rpc-timeout',
         'garage.rajsingh.info/spec-digest',
         'garage.rajsingh.info/storage-disk-layout',
         'garage.rajsingh.info/storage-group',

@@ -3,6 +3,7 @@ package adminapi
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -114,14 +115,24 @@ func readTables(o *object, text json.RawMessage) map[string]TableStatistics {
 }
 
 // CreateMetadataSnapshot copies the node's metadata database to a new snapshot directory and returns the node's ID when
-// it has finished. It is Refused while another snapshot is running.
+// it has finished. It is Refused while another snapshot is running, and can end with ErrSlowSnapshot.
 func (c *Client) CreateMetadataSnapshot(ctx context.Context) (NodeID, error) {
 	op := writeCall("CreateMetadataSnapshot", nil).within(snapshotTimeout)
 	ctx, lease := memlimit.Open(ctx) // the call can outlast the reconcile that started it
 	defer lease.Release()
 	answer, err := invokeNode(ctx, c, op, nil, readNull)
+	if failed, ok := errors.AsType[*Error](err); ok && failed.Message == rpcTimedOut {
+		return answer.Node, ErrSlowSnapshot
+	}
 	return answer.Node, err
 }
+
+// rpcTimedOut is Garage's error for a node that has not replied within the RPC timeout, even if it has called itself.
+const rpcTimedOut = "Timeout"
+
+// ErrSlowSnapshot means that a snapshot has outlasted the RPC timeout. Garage finishes it, and only logs the result.
+var ErrSlowSnapshot = errors.New("it takes longer than the RPC timeout, so its result is unknown. " +
+	"Raise spec.network.rpcTimeout")
 
 // readNull decodes the result of a call that returns no value.
 func readNull(o *object) struct{} {

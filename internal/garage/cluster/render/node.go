@@ -196,6 +196,9 @@ func (p *Plan) stamp(set *metav1.ObjectMeta, template *corev1.PodTemplateSpec, c
 	hashes := map[string]string{v1beta2.AnnotationConfigHash: configHash, v1beta2.AnnotationPodSpecHash: podSpecHash}
 	set.Annotations = podspec.Overlay(set.Annotations, hashes)
 	template.Annotations = podspec.Overlay(template.Annotations, hashes)
+	if p.hasShortRPCTimeout {
+		template.Annotations[annotationShortRPCTimeout] = "true"
+	}
 	template.Spec.Volumes[0].ConfigMap.Name = configMap
 	return podSpecHash
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
-// Input holds everything other than the GarageNodes that rendering depends on.
+// Input holds what the rendering of every node depends on.
 type Input struct {
 	// Cluster is the GarageCluster. Only its name, namespace, UID, spec and recorded replication factor are used.
 	Cluster *v1beta2.GarageCluster
@@ -20,6 +20,10 @@ type Input struct {
 	Defaults podspec.Defaults
 	// SecurityContextsAsWritten is the field of status.podDefaults.
 	SecurityContextsAsWritten bool
+	// AllowsShortRPCTimeout is true for a new cluster, and for one that keeps that default.
+	AllowsShortRPCTimeout bool
+	// Nodes are the existing GarageNodes, whose images decide about that default.
+	Nodes []*v1beta1.GarageNode
 	// Started is keyed by GarageNode name.
 	Started map[string]Started
 	// Deployed has every node with a workload, by GarageNode name.
@@ -85,6 +89,8 @@ type Plan struct {
 	hasMetadata  bool
 	restoring    map[int][]bool
 
+	hasShortRPCTimeout bool
+
 	deployed      map[string]Deployed
 	operatorImage string
 }
@@ -117,6 +123,10 @@ func NewPlan(in Input) (*Plan, error) {
 
 		deployed:      in.Deployed,
 		operatorImage: in.OperatorImage,
+	}
+	if in.AllowsShortRPCTimeout && p.suitsShortRPCTimeout(in.Nodes) {
+		p.hasShortRPCTimeout = true
+		p.settings.rpcTimeout = ShortRPCTimeout
 	}
 	if err := p.check(); err != nil {
 		return p, err

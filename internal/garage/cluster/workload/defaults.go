@@ -20,8 +20,9 @@ func PinPodDefaults(snap observe.Snapshot) *v1beta2.PodDefaults {
 
 	recorded := podspec.RuntimeOf(started[0].Workload.Template().ObjectMeta)
 	return &v1beta2.PodDefaults{
-		Resources:    v1beta2.PodDefaultsResources{Requests: recorded.Resources.Requests, Limits: recorded.Resources.Limits},
-		AssignedUIDs: recorded.AssignedUIDs,
+		Resources:       v1beta2.PodDefaultsResources{Requests: recorded.Resources.Requests, Limits: recorded.Resources.Limits},
+		AssignedUIDs:    recorded.AssignedUIDs,
+		ShortRPCTimeout: render.HasShortRPCTimeout(started[0].Workload.Template()),
 		SecurityContextsAsWritten: slices.ContainsFunc(started, func(node observe.Node) bool {
 			return render.LacksSecurityDefaults(node.Workload.Template().Spec)
 		}),
@@ -33,9 +34,11 @@ func hasStartedWorkload(node observe.Node) bool { return node.Workload != nil &&
 // setPodDefaults gives the input the operator's defaults, except for those that the cluster or a node keeps.
 func setPodDefaults(in *render.Input, snap observe.Snapshot, operator podspec.Defaults) {
 	in.Defaults = operator
+	in.AllowsShortRPCTimeout = true
 	if pinned := PinPodDefaults(snap); pinned != nil {
 		in.Defaults.Runtime = podspec.Runtime{Resources: pinned.Resources.Requirements(), AssignedUIDs: pinned.AssignedUIDs}
 		in.SecurityContextsAsWritten = pinned.SecurityContextsAsWritten
+		in.AllowsShortRPCTimeout = pinned.ShortRPCTimeout
 	}
 
 	in.Started = map[string]render.Started{}

@@ -142,6 +142,7 @@ func Render(
 	}
 
 	for _, node := range snap.Nodes {
+		in.Nodes = append(in.Nodes, node.GarageNode)
 		if neverStarted(snap, node) {
 			in.Unstarted = append(in.Unstarted, node.GarageNode)
 		}

@@ -2,12 +2,16 @@ package housekeeping
 
 import (
 	"context"
+	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
@@ -32,6 +36,17 @@ type attempt struct {
 	done    chan struct{}
 	err     error
 	endedAt time.Time
+	// hasShortTimeout is true if the operator's shorter default of the RPC timeout applied.
+	hasShortTimeout bool
+}
+
+// OutlastedShortTimeout reports whether a snapshot has needed more time than the shorter default of the RPC timeout.
+func (s Snapshots) OutlastedShortTimeout() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(s)), (*attempt).outlastedShortTimeout)
+}
+
+func (a *attempt) outlastedShortTimeout() bool {
+	return a.hasShortTimeout && a.hasEnded() && errors.Is(a.err, adminapi.ErrSlowSnapshot)
 }
 
 // Run starts the snapshots that are due, and records those that have ended.
@@ -47,7 +62,7 @@ func (s Snapshots) Run(ctx context.Context, env step.Env, snap observe.Snapshot)
 			if !last.hasEnded() && now.Sub(last.at.Time) > time.Hour {
 				out.Warnings = append(out.Warnings, "The metadata snapshot of "+node.Name()+" has run for over an hour")
 			}
-			if err := last.record(ctx, env, node.GarageNode); err != nil {
+			if err := last.record(ctx, env, node.GarageNode); err != nil && !last.outlastedShortTimeout() {
 				out.Warnings = append(out.Warnings, "The metadata snapshot of "+node.Name()+" failed: "+err.Error())
 			}
 			continue
@@ -61,7 +76,10 @@ func (s Snapshots) Run(ctx context.Context, env step.Env, snap observe.Snapshot)
 			return step.Fail(snap.Cluster, err)
 		}
 
-		started := &attempt{at: metav1.NewTime(now.Truncate(time.Second)), done: make(chan struct{})}
+		started := &attempt{
+			at: metav1.NewTime(now.Truncate(time.Second)), done: make(chan struct{}),
+			hasShortTimeout: snap.Plan.UsesShortRPCTimeout(),
+		}
 		s[node.Name()] = started
 		out.Incomplete = true
 		go func() {

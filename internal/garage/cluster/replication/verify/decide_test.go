@@ -302,6 +302,15 @@ func TestLosslessVerificationWaitsForQueuedBlocks(t *testing.T) {
 	}
 }
 
+func TestCatchUpDoesNotWaitForTheDeletionDelay(t *testing.T) {
+	for lossless, want := range map[bool]time.Duration{true: 210 * time.Second, false: 640 * time.Second} {
+		p := Progress{lossless: lossless, rpcTimeout: 90 * time.Second}
+		if got := p.quietPeriod(); got != want {
+			t.Errorf("lossless = %t: quiet period = %s, want %s", lossless, got, want)
+		}
+	}
+}
+
 func TestRepairWaitsForAFitNode(t *testing.T) {
 	repairing := finished()
 	repairing[2].State = adminapi.WorkerBusy

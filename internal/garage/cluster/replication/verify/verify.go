@@ -160,6 +160,15 @@ func quietPeriod(rpcTimeout time.Duration) time.Duration {
 	return max(blocksync.DeletionDelay, blocksync.WriteCheckDelay(rpcTimeout)) + blocksync.Margin
 }
 
+// quietPeriod returns the pause before the last round. Without losses, only the blocks that a node has missed count,
+// and not those that it is going to delete.
+func (p *Progress) quietPeriod() time.Duration {
+	if p.lossless {
+		return blocksync.WriteCheckDelay(p.rpcTimeout) + blocksync.Margin
+	}
+	return quietPeriod(p.rpcTimeout)
+}
+
 // recordLaunch records that the member has accepted the current round's repair.
 func (p *Progress) recordLaunch(m Member, now time.Time) {
 	r := newRepair(m, now)
@@ -215,7 +224,7 @@ func (p *Progress) observe(members []Member, now time.Time) (
 		p.ended += len(members)
 		p.repairs = nil
 		if p.round == lastRound {
-			p.notBefore = now.Add(quietPeriod(p.rpcTimeout)).Truncate(time.Second)
+			p.notBefore = now.Add(p.quietPeriod()).Truncate(time.Second)
 		}
 	}
 	return launch, waiting, failing
