@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -218,4 +219,47 @@ func TestDiscardedCopiesLeaveBeforeTheyExpire(t *testing.T) {
 	target := p.g.bucket("target")
 	expectSuccess(t, p.restoreBucket(last-1, target))
 	expectEqual(t, "objects", target.contents(), p.source.contents())
+}
+
+func TestPruneIgnoresADamagedGuardPin(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	p := startIdlePair(t, firstRunWithoutFiles)
+	must.Do(os.WriteFile(filepath.Join(p.Directory, p.Path, p.files("pins/format-3.")[0]), []byte("{"), 0o600))
+
+	expectSuccess(t, p.pruneAfter(firstRunWithoutFiles, 1))
+
+	expectEqual(t, "the second run remains", slices.Contains(p.runs(t), runName(2)), false)
+}
+
+// Each run leaves an object in its folder that all later copies need.
+func TestPruneListsManyOldFoldersAtOnce(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	const runs = 24
+	g := startGarage(t)
+	source := g.bucket("source")
+	backups := g.bucket("backups")
+	s := schedule{Destination: backups.asDestination(""), garage: source.asSource()}
+	for run := 1; run <= runs; run++ {
+		source.put(fmt.Sprint("added-", run), "content")
+		source.put("replaced", fmt.Sprint(run))
+		s.expectVerifiedBackup(t, run)
+	}
+
+	var listings atomic.Int64
+	g.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
+		if strings.Contains(r.URL.Query().Get("prefix"), "runs/") {
+			listings.Add(1)
+		}
+		forward()
+	}, func() { expectSuccess(t, s.pruneAfter(runs, 2)) })
+
+	expectEqual(t, "listings of the data", listings.Load(), 2)
+	isOther := func(key string) bool { return !strings.HasSuffix(key, "/replaced") }
+	expectEqual(t, "versions of the replaced object", len(slices.DeleteFunc(backups.keys(), isOther)), 2)
+	expectSuccess(t, s.task(task.Verify, runs-1))
+	target := g.bucket("target")
+	expectSuccess(t, s.restoreBucket(runs, target))
+	expectEqual(t, "objects", target.contents(), source.contents())
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/evictions"
@@ -282,24 +281,11 @@ func (r *reconciliation) observeMembers(ctx context.Context) outcome.Outcome {
 	return out
 }
 
-// podDefaultsToRecord returns status.podDefaults. A cluster gives up the short RPC timeout once its metadata snapshots
-// need more time. That restarts the nodes, which cannot happen during a drain.
-func (r *reconciliation) podDefaultsToRecord() *v1beta2.PodDefaults {
-	pinned := workload.PinPodDefaults(r.snap).DeepCopy()
-	isDraining := r.snap.DrainingNode() != ""
-	if pinned != nil && pinned.ShortRPCTimeout && r.memory.snapshots.OutlastedShortTimeout() && !isDraining {
-		pinned.ShortRPCTimeout = false
-		r.env.Events.Action(r.snap.Cluster, nil, "RPCTimeoutRaised", "Configure",
-			"Raised the default RPC timeout to 5m, because a metadata snapshot needs more time. The nodes restart in turn")
-	}
-	return pinned
-}
-
 // writeDiskRecords updates the records that are kept with the data. It ends the reconcile if it writes one.
 func (r *reconciliation) writeDiskRecords(ctx context.Context) outcome.Outcome {
 	image, outdatedWarning := workload.PinImage(r.snap, r.defaultImage)
 	r.out.report.DefaultImage = image
-	r.out.report.PodDefaults = r.podDefaultsToRecord()
+	r.out.report.PodDefaults = workload.PinPodDefaults(r.snap)
 	r.out.record(outdatedWarning)
 	for i := range r.holders {
 		r.holders[i].Next.DefaultImage = image

@@ -2,16 +2,12 @@ package housekeeping
 
 import (
 	"context"
-	"errors"
-	"maps"
-	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
@@ -36,17 +32,6 @@ type attempt struct {
 	done    chan struct{}
 	err     error
 	endedAt time.Time
-	// hasShortTimeout is true if the operator's shorter default of the RPC timeout applied.
-	hasShortTimeout bool
-}
-
-// OutlastedShortTimeout reports whether a snapshot has needed more time than the shorter default of the RPC timeout.
-func (s Snapshots) OutlastedShortTimeout() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(s)), (*attempt).outlastedShortTimeout)
-}
-
-func (a *attempt) outlastedShortTimeout() bool {
-	return a.hasShortTimeout && a.hasEnded() && errors.Is(a.err, adminapi.ErrSlowSnapshot)
 }
 
 // Run starts the snapshots that are due, and records those that have ended.
@@ -62,7 +47,7 @@ func (s Snapshots) Run(ctx context.Context, env step.Env, snap observe.Snapshot)
 			if !last.hasEnded() && now.Sub(last.at.Time) > time.Hour {
 				out.Warnings = append(out.Warnings, "The metadata snapshot of "+node.Name()+" has run for over an hour")
 			}
-			if err := last.record(ctx, env, node.GarageNode); err != nil && !last.outlastedShortTimeout() {
+			if err := last.record(ctx, env, node.GarageNode); err != nil {
 				out.Warnings = append(out.Warnings, "The metadata snapshot of "+node.Name()+" failed: "+err.Error())
 			}
 			continue
@@ -76,10 +61,7 @@ func (s Snapshots) Run(ctx context.Context, env step.Env, snap observe.Snapshot)
 			return step.Fail(snap.Cluster, err)
 		}
 
-		started := &attempt{
-			at: metav1.NewTime(now.Truncate(time.Second)), done: make(chan struct{}),
-			hasShortTimeout: snap.Plan.UsesShortRPCTimeout(),
-		}
+		started := &attempt{at: metav1.NewTime(now.Truncate(time.Second)), done: make(chan struct{})}
 		s[node.Name()] = started
 		out.Incomplete = true
 		go func() {
