@@ -2081,8 +2081,8 @@ spec:
                   rpcTimeout:
                     description: |-
                       rpcTimeout is the timeout for RPC calls, a duration from 1ms to 24h. A longer timeout makes drains take longer.
-                      Defaults to 90s in a cluster that was created with Garage 2.6 or later, LMDB and a single site, and otherwise to 5m.
-                      Changing it restarts the nodes one at a time. It cannot change during a drain.
+                      Defaults to 5m, or to 90s in a single-site cluster with LMDB that was created without this field and with the image
+                      tag of Garage 2.6 or later. Changing it restarts the nodes one at a time. It cannot change during a drain.
                     maxLength: 32
                     minLength: 2
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ns|us|ms|s|m|h))+$
@@ -6552,9 +6552,8 @@ spec:
                       example under another operator. They then get only fsGroupChangePolicy, so that they can still read their files.
                     type: boolean
                   shortRPCTimeout:
-                    description: |-
-                      shortRPCTimeout is true if the nodes first ran with the shorter default of spec.network.rpcTimeout, and no metadata
-                      snapshot has outlasted it.
+                    description: shortRPCTimeout is true if the nodes first ran with
+                      the shorter default of spec.network.rpcTimeout.
                     type: boolean
                 type: object
               poolActivationUid:
@@ -8014,10 +8013,10 @@ spec:
           rule: '!(has(oldSelf.status) && has(oldSelf.status.storageDrain)) || self.spec.replication.consistencyMode
             == oldSelf.spec.replication.consistencyMode && (has(self.spec.network)
             && has(self.spec.network.rpcTimeout) ? self.spec.network.rpcTimeout :
-            ''5m'') == (has(oldSelf.spec.network) && has(oldSelf.spec.network.rpcTimeout)
-            ? oldSelf.spec.network.rpcTimeout : ''5m'') && (has(self.spec.storage)
-            && has(self.spec.storage.defaultGroupLayoutPolicy) ? self.spec.storage.defaultGroupLayoutPolicy
-            : has(self.spec.storage) && has(self.spec.storage.layoutPolicy) ? self.spec.storage.layoutPolicy
+            ”) == (has(oldSelf.spec.network) && has(oldSelf.spec.network.rpcTimeout)
+            ? oldSelf.spec.network.rpcTimeout : ”) && (has(self.spec.storage) && has(self.spec.storage.defaultGroupLayoutPolicy)
+            ? self.spec.storage.defaultGroupLayoutPolicy : has(self.spec.storage)
+            && has(self.spec.storage.layoutPolicy) ? self.spec.storage.layoutPolicy
             : self.spec.layoutPolicy) == (has(oldSelf.spec.storage) && has(oldSelf.spec.storage.defaultGroupLayoutPolicy)
             ? oldSelf.spec.storage.defaultGroupLayoutPolicy : has(oldSelf.spec.storage)
             && has(oldSelf.spec.storage.layoutPolicy) ? oldSelf.spec.storage.layoutPolicy

@@ -199,8 +199,8 @@ type NetworkSpec struct {
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1ms') && duration(self) <= duration('24h')",message="must be between 1ms and 24h"
 	RPCPingTimeout string `json:"rpcPingTimeout,omitempty"`
 	// rpcTimeout is the timeout for RPC calls, a duration from 1ms to 24h. A longer timeout makes drains take longer.
-	// Defaults to 90s in a cluster that was created with Garage 2.6 or later, LMDB and a single site, and otherwise to 5m.
-	// Changing it restarts the nodes one at a time. It cannot change during a drain.
+	// Defaults to 5m, or to 90s in a single-site cluster with LMDB that was created without this field and with the image
+	// tag of Garage 2.6 or later. Changing it restarts the nodes one at a time. It cannot change during a drain.
 	// +optional
 	// +kubebuilder:validation:MinLength=2
 	// +kubebuilder:validation:MaxLength=32

@@ -14,8 +14,7 @@ type PodDefaults struct {
 	// example under another operator. They then get only fsGroupChangePolicy, so that they can still read their files.
 	// +optional
 	SecurityContextsAsWritten bool `json:"securityContextsAsWritten,omitempty"`
-	// shortRPCTimeout is true if the nodes first ran with the shorter default of spec.network.rpcTimeout, and no metadata
-	// snapshot has outlasted it.
+	// shortRPCTimeout is true if the nodes first ran with the shorter default of spec.network.rpcTimeout.
 	// +optional
 	ShortRPCTimeout bool `json:"shortRPCTimeout,omitempty"`
 }

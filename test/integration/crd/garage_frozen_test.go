@@ -157,6 +157,11 @@ func TestGarageFrozen(t *testing.T) {
 			to:      fields{"network.rpcTimeout": "1m"},
 			wantErr: drainFreezes,
 		},
+		"drain: set Garage's own RPC timeout": {
+			status:  drainingStatus("x-storage-3"),
+			to:      fields{"network.rpcTimeout": "5m"},
+			wantErr: drainFreezes,
+		},
 		"drain: remove the RPC timeout": {
 			status:  drainingStatus("x-storage-3"),
 			from:    fields{"network.rpcTimeout": "1h"},

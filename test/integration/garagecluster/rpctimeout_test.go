@@ -58,7 +58,7 @@ func (slowSnapshots) RoundTrip(request *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body))}, nil
 }
 
-func TestNewClusterHasTheShortRPCTimeoutUntilASnapshotNeedsLonger(t *testing.T) {
+func TestNewClusterHasTheShortRPCTimeoutAndReportsASlowSnapshot(t *testing.T) {
 	l := startWithFixedImage(t)
 	stop := l.startController(controllerOptions{defaultImage: fixedImage})
 	cluster := l.cluster()
@@ -69,9 +69,12 @@ func TestNewClusterHasTheShortRPCTimeoutUntilASnapshotNeedsLonger(t *testing.T) 
 
 	l.startController(controllerOptions{defaultImage: fixedImage, api: withOldPods, admin: slowSnapshots{}})
 
-	l.Eventually(l.rpcTimeouts, "5m").Should(gomega.HaveEach(gomega.BeZero()))
-	l.awaitReady(cluster)
-	l.Expect(cluster.Status.PodDefaults.ShortRPCTimeout).To(gomega.BeFalse())
+	l.Eventually(func(g gomega.Gomega) []string {
+		g.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		return cluster.Status.Warnings
+	}).Should(gomega.ContainElement(gomega.MatchRegexp(`is unconfirmed.*Raise spec\.network\.rpcTimeout`)))
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Network = &v1beta2.NetworkSpec{RPCTimeout: "1h"} })
+	l.Eventually(l.rpcTimeouts, "5m").Should(gomega.HaveEach(time.Hour))
 }
 
 func TestUpgradedClusterKeepsItsRPCTimeout(t *testing.T) {

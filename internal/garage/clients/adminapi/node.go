@@ -131,8 +131,8 @@ func (c *Client) CreateMetadataSnapshot(ctx context.Context) (NodeID, error) {
 const rpcTimedOut = "Timeout"
 
 // ErrSlowSnapshot means that a snapshot has outlasted the RPC timeout. Garage finishes it, and only logs the result.
-var ErrSlowSnapshot = errors.New("it takes longer than the RPC timeout, so its result is unknown. " +
-	"Raise spec.network.rpcTimeout")
+var ErrSlowSnapshot = errors.New("it takes longer than the RPC timeout, so Garage finishes it without reporting the " +
+	"result. Raise spec.network.rpcTimeout")
 
 // readNull decodes the result of a call that returns no value.
 func readNull(o *object) struct{} {

@@ -20,8 +20,8 @@ type Input struct {
 	Defaults podspec.Defaults
 	// SecurityContextsAsWritten is the field of status.podDefaults.
 	SecurityContextsAsWritten bool
-	// AllowsShortRPCTimeout is true for a new cluster, and for one that keeps that default.
-	AllowsShortRPCTimeout bool
+	// IsNew is true until a node has started. KeepsShortRPCTimeout is true if that node had ShortRPCTimeout as a default.
+	IsNew, KeepsShortRPCTimeout bool
 	// Nodes are the existing GarageNodes, whose images decide about that default.
 	Nodes []*v1beta1.GarageNode
 	// Started is keyed by GarageNode name.
@@ -124,7 +124,7 @@ func NewPlan(in Input) (*Plan, error) {
 		deployed:      in.Deployed,
 		operatorImage: in.OperatorImage,
 	}
-	if in.AllowsShortRPCTimeout && p.suitsShortRPCTimeout(in.Nodes) {
+	if p.suitsShortRPCTimeout(in) {
 		p.hasShortRPCTimeout = true
 		p.settings.rpcTimeout = ShortRPCTimeout
 	}

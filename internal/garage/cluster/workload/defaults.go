@@ -34,11 +34,12 @@ func hasStartedWorkload(node observe.Node) bool { return node.Workload != nil &&
 // setPodDefaults gives the input the operator's defaults, except for those that the cluster or a node keeps.
 func setPodDefaults(in *render.Input, snap observe.Snapshot, operator podspec.Defaults) {
 	in.Defaults = operator
-	in.AllowsShortRPCTimeout = true
-	if pinned := PinPodDefaults(snap); pinned != nil {
+	pinned := PinPodDefaults(snap)
+	in.IsNew = pinned == nil
+	if pinned != nil {
 		in.Defaults.Runtime = podspec.Runtime{Resources: pinned.Resources.Requirements(), AssignedUIDs: pinned.AssignedUIDs}
 		in.SecurityContextsAsWritten = pinned.SecurityContextsAsWritten
-		in.AllowsShortRPCTimeout = pinned.ShortRPCTimeout
+		in.KeepsShortRPCTimeout = pinned.ShortRPCTimeout
 	}
 
 	in.Started = map[string]render.Started{}

@@ -2,12 +2,14 @@ package housekeeping
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
@@ -47,7 +49,9 @@ func (s Snapshots) Run(ctx context.Context, env step.Env, snap observe.Snapshot)
 			if !last.hasEnded() && now.Sub(last.at.Time) > time.Hour {
 				out.Warnings = append(out.Warnings, "The metadata snapshot of "+node.Name()+" has run for over an hour")
 			}
-			if err := last.record(ctx, env, node.GarageNode); err != nil {
+			if err := last.record(ctx, env, node.GarageNode); errors.Is(err, adminapi.ErrSlowSnapshot) {
+				out.Warnings = append(out.Warnings, "The metadata snapshot of "+node.Name()+" is unconfirmed: "+err.Error())
+			} else if err != nil {
 				out.Warnings = append(out.Warnings, "The metadata snapshot of "+node.Name()+" failed: "+err.Error())
 			}
 			continue

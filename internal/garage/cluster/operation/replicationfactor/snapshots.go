@@ -63,7 +63,10 @@ func (m *Memory) checkSnapshots(snap observe.Snapshot, now time.Time) wait.Wait 
 	return forEach(GateSnapshots, storageNodes(snap), func(node observe.Node) string {
 		why, _ := m.snapshots[node.Name()].state(now, m.lifetime(now))
 		return why
-	}).With(wait.EditSpec("Make sure that the snapshot volumes, by default the data volumes, have room for the database"))
+	}).With(
+		wait.EditSpec("Make sure that the snapshot volumes, by default the data volumes, have room for the database"),
+		wait.EditSpec("If a snapshot outlasts the RPC timeout, restore spec.replication.factor and raise "+
+			"spec.network.rpcTimeout. Change the factor again after that rollout"))
 }
 
 // requestedSnapshots returns Input.SnapshotRequested.

@@ -167,7 +167,7 @@ func (m *Memory) isOutdated() bool {
 func (m *Memory) fetchMissed(ctx context.Context, env step.Env, snap observe.Snapshot, obstacle wait.Wait) wait.Wait {
 	now := env.Clock.Now()
 	current := snap.Newest().Layout
-	task := verify.Task{EventReason: "VerifyingReplicas"}
+	task := verify.Task{EventReason: "VerifyingReplicas", HasMoved: placement(current) != m.cluster.LayoutHash}
 	if obstacle.Blocks() {
 		m.busyAt = now
 		// The last round looks at the queues, so it waits for the end of the operation. Its delay passes meanwhile.

@@ -302,11 +302,18 @@ func TestLosslessVerificationWaitsForQueuedBlocks(t *testing.T) {
 	}
 }
 
-func TestCatchUpDoesNotWaitForTheDeletionDelay(t *testing.T) {
-	for lossless, want := range map[bool]time.Duration{true: 210 * time.Second, false: 640 * time.Second} {
-		p := Progress{lossless: lossless, rpcTimeout: 90 * time.Second}
-		if got := p.quietPeriod(); got != want {
-			t.Errorf("lossless = %t: quiet period = %s, want %s", lossless, got, want)
+func TestOnlyACatchUpAfterAnOutageSkipsTheDeletionDelay(t *testing.T) {
+	for want, tasks := range map[time.Duration][]Task{
+		210 * time.Second: {{}},
+		640 * time.Second: {{HasMoved: true}, {Losses: []adminapi.NodeID{"a"}}},
+	} {
+		for _, task := range tasks {
+			var p Progress
+			p.resumeWith(task, adminapi.Layout{}, nil)
+			p.rpcTimeout = 90 * time.Second
+			if got := p.quietPeriod(); got != want {
+				t.Errorf("%+v: quiet period = %s, want %s", task, got, want)
+			}
 		}
 	}
 }

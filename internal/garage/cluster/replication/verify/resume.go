@@ -83,16 +83,21 @@ func blockRepairsBy(round int) int { return (round + 1) / 2 }
 func (p *Progress) resume(snap observe.Snapshot, task Task) {
 	current := snap.Newest().Layout
 	processes := map[adminapi.NodeID]string{}
+	longestTimeout := snap.RPCTimeout()
 	for _, id := range storageNodes(current) {
 		var process observe.Process // stays zero for a node whose restarts the operator cannot see
-		if node, exists := snap.Nodes.WithID(id); exists {
+		node, exists := snap.Nodes.WithID(id)
+		if exists {
 			process, _ = snap.Processes.Of(node.Name()).Get()
+		}
+		if !exists || node.External() { // the operator does not know its configuration
+			longestTimeout = max(longestTimeout, adminapi.DefaultRPCTimeout)
 		}
 		processes[id] = processDigest(id, process.Incarnation())
 	}
 
 	p.resumeWith(task, current, processes)
-	p.rpcTimeout = max(p.rpcTimeout, snap.RPCTimeout())
+	p.rpcTimeout = max(p.rpcTimeout, longestTimeout)
 }
 
 func (p *Progress) resumeWith(task Task, current adminapi.Layout, processes map[adminapi.NodeID]string) {
@@ -108,6 +113,7 @@ func (p *Progress) resumeWith(task Task, current adminapi.Layout, processes map[
 	}
 
 	p.lossless = lossless
+	p.hasMoved = task.HasMoved
 	p.processes = processes
 	if p.ended == 0 { // the record does not have it
 		p.ended = p.round * len(processes)

@@ -7,7 +7,11 @@ import (
 
 	"github.com/onsi/gomega"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
@@ -194,4 +198,23 @@ func TestStaleRecordDoesNotUndoAReset(t *testing.T) {
 	s.progress.Load(stale)
 
 	gomega.NewWithT(t).Expect(s.progress.Record()).To(gomega.BeZero())
+}
+
+func TestNodeThatTheOperatorDoesNotRunCountsWithGaragesTimeout(t *testing.T) {
+	g := gomega.NewWithT(t)
+	cluster := &v1beta2.GarageCluster{Spec: v1beta2.GarageClusterSpec{Network: &v1beta2.NetworkSpec{RPCTimeout: "10s"}}}
+	plan, err := render.HandlePlan(cluster)
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	own := observe.Node{GarageNode: &v1beta1.GarageNode{Status: v1beta1.GarageNodeStatus{NodeID: "a"}}}
+
+	for roles, want := range map[int]time.Duration{1: 10 * time.Second, 2: adminapi.DefaultRPCTimeout} {
+		process := observe.Process{ID: "a", Layout: adminapi.Layout{Version: 1, Roles: newSite().layout.Roles[:roles]}}
+		var p Progress
+
+		p.resume(observe.Snapshot{
+			Cluster: cluster, Plan: plan, Nodes: observe.Nodes{own}, Processes: observe.Processes{"": fact.Known(process)},
+		}, Task{})
+
+		g.Expect(p.rpcTimeout).To(gomega.Equal(want), "with %d roles", roles)
+	}
 }

@@ -1,10 +1,12 @@
 // Package verify restores lost replicas from the surviving ones and verifies the result.
 //
-// A settled layout is no evidence of that. A quorum of the old nodes settles it, and Garage fetches a block only ten
-// minutes after its metadata arrives, or never if only the block file was lost. So every storage node first pushes its
-// tables and then repairs its blocks. The tables are pushed again once their Merkle trees, which a sync compares, are
-// current. A quiet period follows the last row, because since Garage 2.5 a repair skips the blocks whose metadata has
-// just arrived. It also covers resync workers that missed a wake-up. Then the blocks are repaired again.
+// A settled layout is no evidence of that. A quorum of the old nodes settles it, and Garage fetches a block only
+// twice the RPC timeout after its metadata arrives, or never if only the block file was lost. So every storage node
+// first pushes its tables and then repairs its blocks.
+//
+// The tables are pushed again once their Merkle trees, which a sync compares, are current. A quiet period follows the
+// last row, because since Garage 2.5 a repair skips the blocks whose metadata has just arrived. It also covers resync
+// workers that missed a wake-up. Then the blocks are repaired again.
 //
 // If nothing was lost, no node gets a block repair. The blocks that a node missed are in its resync queue, so the last
 // round waits for each queue to be empty, or idle after the quiet period. A NodeCheck finds those that are in no queue.
@@ -72,6 +74,8 @@ type Task struct {
 	// Losses are the nodes that have lost data.
 	Losses      []adminapi.NodeID
 	EventReason string
+	// HasMoved is true after a layout change, which also leaves blocks to delete.
+	HasMoved bool
 }
 
 // A Member is a storage node and its responses.
@@ -109,8 +113,8 @@ type Progress struct {
 	rpcTimeout time.Duration
 	// postponed means that a member's first block repair skips the blocks whose metadata has just arrived.
 	postponed bool
-	// lossless means that the task has no Losses.
-	lossless bool
+	// lossless means that the task has no Losses, and hasMoved is its field.
+	lossless, hasMoved bool
 	// fetched has the members that had finished the last round when they were last observed.
 	fetched []adminapi.NodeID
 	// resyncing names the members that had not finished a blocks round when they were last observed.
@@ -160,10 +164,10 @@ func quietPeriod(rpcTimeout time.Duration) time.Duration {
 	return max(blocksync.DeletionDelay, blocksync.WriteCheckDelay(rpcTimeout)) + blocksync.Margin
 }
 
-// quietPeriod returns the pause before the last round. Without losses, only the blocks that a node has missed count,
-// and not those that it is going to delete.
+// quietPeriod returns the pause before the last round. After a mere outage, only the blocks that a node has missed
+// count, and not those that it is going to delete.
 func (p *Progress) quietPeriod() time.Duration {
-	if p.lossless {
+	if p.lossless && !p.hasMoved {
 		return blocksync.WriteCheckDelay(p.rpcTimeout) + blocksync.Margin
 	}
 	return quietPeriod(p.rpcTimeout)
