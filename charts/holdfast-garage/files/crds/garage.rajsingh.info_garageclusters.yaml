@@ -8013,10 +8013,10 @@ spec:
           rule: '!(has(oldSelf.status) && has(oldSelf.status.storageDrain)) || self.spec.replication.consistencyMode
             == oldSelf.spec.replication.consistencyMode && (has(self.spec.network)
             && has(self.spec.network.rpcTimeout) ? self.spec.network.rpcTimeout :
-            ”) == (has(oldSelf.spec.network) && has(oldSelf.spec.network.rpcTimeout)
-            ? oldSelf.spec.network.rpcTimeout : ”) && (has(self.spec.storage) && has(self.spec.storage.defaultGroupLayoutPolicy)
-            ? self.spec.storage.defaultGroupLayoutPolicy : has(self.spec.storage)
-            && has(self.spec.storage.layoutPolicy) ? self.spec.storage.layoutPolicy
+            ''unset'') == (has(oldSelf.spec.network) && has(oldSelf.spec.network.rpcTimeout)
+            ? oldSelf.spec.network.rpcTimeout : ''unset'') && (has(self.spec.storage)
+            && has(self.spec.storage.defaultGroupLayoutPolicy) ? self.spec.storage.defaultGroupLayoutPolicy
+            : has(self.spec.storage) && has(self.spec.storage.layoutPolicy) ? self.spec.storage.layoutPolicy
             : self.spec.layoutPolicy) == (has(oldSelf.spec.storage) && has(oldSelf.spec.storage.defaultGroupLayoutPolicy)
             ? oldSelf.spec.storage.defaultGroupLayoutPolicy : has(oldSelf.spec.storage)
             && has(oldSelf.spec.storage.layoutPolicy) ? oldSelf.spec.storage.layoutPolicy
