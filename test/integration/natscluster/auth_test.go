@@ -496,3 +496,20 @@ func TestRolloutWaitsForTheHealthCheck(t *testing.T) {
 	l.untilSteady("demo")
 	l.Expect(l.stops(from)).To(gomega.HaveLen(3))
 }
+
+func TestMistypedSystemCredentialsAreNamedInTheStatus(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	l, _ := startTrusting(t)
+	useSecret := func(name string) {
+		l.edit(env.Get(l, "demo", &v1beta1.NatsCluster{}), func(object client.Object) {
+			object.(*v1beta1.NatsCluster).Spec.Auth.SystemCredentials.SecretKeyRef.Name = name
+		})
+	}
+
+	useSecret("sytsem")
+	l.untilWait("SystemCredentialsPresent", "Secret sytsem")
+	useSecret("system")
+
+	l.untilSteady("demo")
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/reach"
 	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -115,6 +116,9 @@ func (r *reconciliation) observeServers(ctx context.Context) {
 	r.report.Stranded = r.snap.Stranded
 	r.report.JournalledDisks = r.snap.Disks
 	r.report.DeadNodes = r.snap.Known().CheckNodesAlive(ctx, r.Live, r.Clock.Now())
+	if !r.snap.Settled.Known || r.env.DryRun { // a preview observes the servers without the credentials
+		r.report.Login = r.snap.CheckCredentials(preview.Optional(ctx), r.Live)
+	}
 
 	r.damage = r.memory.damage.Observe(r.snap, r.Clock.Now())
 	r.report.Damage = r.damage

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -29,6 +30,9 @@ var (
 	// GateQuorum waits for the meta group to have a majority online without any one server of this cluster. Servers of
 	// other members of a supercluster count, and so do deleted ones that were not removed from the group.
 	GateQuorum = wait.Gate{Name: "QuorumWithoutServer", Patience: wait.Startup}
+	// gateCredentials waits for the Secret in spec.auth.systemCredentials, without which the controller cannot observe,
+	// reload or restart the servers. Rotating its NatsUser removes that Secret for a few seconds.
+	gateCredentials = wait.Gate{Name: "SystemCredentialsPresent", Patience: time.Minute}
 	// gateDowngraded waits for a decision about the streams that a downgraded server cannot load.
 	gateDowngraded = wait.Gate{Name: "DowngradeResolved"}
 )
@@ -47,6 +51,24 @@ func CheckHealthKnown(verdict settled.Verdict, exempt func(server string) bool) 
 
 	return w.With(
 		wait.Do("Check the server's log and load. It must keep up with the meta group, and check its streams in ten seconds"))
+}
+
+// CheckCredentials blocks if a cluster that has been ready lacks the Secret or the key in spec.auth.systemCredentials.
+// A new cluster gets that Secret from the auth controller.
+func (s Snapshot) CheckCredentials(ctx context.Context, live client.Reader) wait.Wait {
+	auth := s.Cluster.Spec.Auth
+	if auth == nil || auth.SystemCredentials == nil || s.NeverReady() || len(s.Known().Existing()) == 0 {
+		return wait.Wait{}
+	}
+
+	ref := auth.SystemCredentials.SecretKeyRef
+	var secret corev1.Secret
+	err := live.Get(ctx, client.ObjectKey{Namespace: s.Cluster.Namespace, Name: ref.Name}, &secret)
+	if client.IgnoreNotFound(err) != nil || len(secret.Data[ref.Key]) > 0 { // the observation reports other errors
+		return wait.Wait{}
+	}
+	return gateCredentials.Closedf("Key %s of Secret %s is missing, so the controller cannot observe or change the "+
+		"servers", ref.Key, ref.Name).With(wait.EditSpec("Correct spec.auth.systemCredentials, or restore its Secret"))
 }
 
 // CheckDowngrade blocks if the server may store streams that its version cannot load.

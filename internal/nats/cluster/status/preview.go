@@ -43,6 +43,8 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 		steps.Discard(deletion.CauseForced, r.Deletion.Loss)
 	case len(snap.Known().Existing()) == 0:
 		steps.Add(preview.Create, describeNewStorage(r.Cluster), plannedNames(r)...)
+	case r.Login.Blocks():
+		steps.Note(preview.Unknown, wait.Describe(r.Login))
 	case len(r.Waiting) > 0:
 		steps.Note(preview.Unknown, "A certificate must be issued first. Mounting a new Secret restarts the servers.")
 		previewLoss(&steps, "the servers may restart", disruption.TotalLoss(snap, disruption.Gated))

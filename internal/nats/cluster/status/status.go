@@ -66,6 +66,8 @@ type Report struct {
 	JournalledDisks map[string]v1beta1.DiskStatus
 	// Disks has the new verdict on each server's disk.
 	Disks map[string]disk.Verdict
+	// Login is the result of observe.Snapshot.CheckCredentials.
+	Login wait.Wait
 	// DeadNodes is the result of observe.Servers.CheckNodesAlive.
 	DeadNodes []wait.Wait
 	// Zones has the zone of each server.

@@ -64,7 +64,7 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 	waits := slices.Concat(changes, damageWaits(r, next.Repair),
 		of(wait.Reconcile, r.Failure),
 		of(wait.Maintenance, step.Suspended(r.Cluster)),
-		of(opValidation, step.First(rejection, unknown)),
+		of(opValidation, step.First(rejection, unknown), r.Login),
 		of(opCertificates, unissued...),
 		of(opReload, reloads...),
 		of(opExpansion, r.Expansion.Wait(r.Cluster)),
