@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
@@ -63,6 +64,13 @@ func (e edit) commit(ctx context.Context, in *Installation) (done consequences, 
 	plan, err := in.plan(ctx, changed)
 	if err != nil {
 		return done, err
+	}
+
+	if slices.Equal(e.mode, serverSide) {
+		done.needsServerSide = slices.ContainsFunc(changed, func(m manifest) bool {
+			found, _ := in.read(ctx, m) // the apply reports an API server that fails
+			return found != nil && found.Annotations[corev1.LastAppliedConfigAnnotation] == ""
+		})
 	}
 
 	applied := time.Now()

@@ -76,6 +76,9 @@ type mistake interface {
 
 // consequences describes what a mistake has done, as far as that affects its undoing.
 type consequences struct {
+	// needsServerSide is true if a client-side apply cannot remove the fields that the commit has added, because the
+	// object has only ever been applied on the server.
+	needsServerSide bool
 	// touched names the objects that were deleted or edited, as KIND/NAME.
 	touched []string
 	// added has the objects that the earlier manifests lack, and that the revert therefore prunes.
@@ -137,6 +140,9 @@ func (in *Installation) run(t *testing.T, count int, choose func(int, *rand.Rand
 
 // undo reverts the commit, and checks that everything is back.
 func (in *Installation) undo(ctx context.Context, done consequences, mode applyMode) error {
+	if done.needsServerSide {
+		mode = serverSide
+	}
 	if err := in.apply(ctx, in.manifests, mode); err != nil {
 		return err
 	}
