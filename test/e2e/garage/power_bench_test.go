@@ -89,7 +89,6 @@ func (k kubelets) powerLoss() {
 		k.report(pause.Seconds(), metric)
 	}
 
-	clusters["tcpRetries"].remove()
 	clusters["default"].catchUp(victim)
 }
 
