@@ -20,7 +20,10 @@ func PinPodDefaults(snap observe.Snapshot) *v1beta2.PodDefaults {
 
 	recorded := podspec.RuntimeOf(started[0].Workload.Template().ObjectMeta)
 	return &v1beta2.PodDefaults{
-		Resources:       v1beta2.PodDefaultsResources{Requests: recorded.Resources.Requests, Limits: recorded.Resources.Limits},
+		Resources: v1beta2.PodDefaultsResources{
+			Requests: recorded.Resources.Requests,
+			Limits:   recorded.Resources.Limits,
+		},
 		AssignedUIDs:    recorded.AssignedUIDs,
 		ShortRPCTimeout: render.HasShortRPCTimeout(started[0].Workload.Template()),
 		SecurityContextsAsWritten: slices.ContainsFunc(started, func(node observe.Node) bool {
