@@ -32,7 +32,9 @@ var (
 	GateQuorum = wait.Gate{Name: "QuorumWithoutServer", Patience: wait.Startup}
 	// gateCredentials waits for the Secret in spec.auth.systemCredentials, without which the controller cannot observe,
 	// reload or restart the servers. Rotating its NatsUser removes that Secret for a few seconds.
-	gateCredentials = wait.Gate{Name: "SystemCredentialsPresent", Patience: time.Minute}
+	gateCredentials = wait.Gate{
+		Name: "SystemCredentialsPresent", Patience: time.Minute, Reason: v1beta1.ReasonObservationFailed,
+	}
 	// gateDowngraded waits for a decision about the streams that a downgraded server cannot load.
 	gateDowngraded = wait.Gate{Name: "DowngradeResolved"}
 )
