@@ -112,10 +112,10 @@ type natsCluster struct {
 
 func newNATS(ctx context.Context, c cluster, object *v1beta1.NatsCluster) natsCluster {
 	streams := sync.OnceValues(func() (map[string]settled.StoredStream, error) { return readStreams(ctx, c, object) })
-	resolved := object.DeepCopy()
+	spec := object.Spec
 	installation := c.session.OwnerID(ctx, c.controller, object.Namespace)
-	observe.ResolveStorage(resolved, observe.Read(ctx, c.session, installation, resolved))
-	return natsCluster{cluster: c, spec: resolved.Spec, streams: streams}
+	spec.JetStream = observe.ResolveStorage(object, observe.Read(ctx, c.session, installation, object))
+	return natsCluster{cluster: c, spec: spec, streams: streams}
 }
 
 // readStreams queries the servers for their streams, and returns them by ACCOUNT/NAME.

@@ -13,8 +13,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 )
 
-// A Kind describes how to write the status of one resource kind. S is the status type.
-type Kind[S any] struct {
+// A Kind describes how to write the status of one resource kind. O is the object's type, and S that of its status.
+type Kind[O client.Object, S any] struct {
+	// Status returns the status field of an object.
+	Status func(O) *S
 	// Conditions returns the conditions of a status.
 	Conditions func(S) []metav1.Condition
 	// Waits, if set, returns status.waits.
@@ -23,23 +25,25 @@ type Kind[S any] struct {
 	EventRules events.Rules
 }
 
-// Write updates the status of object to next, unless it is unchanged, and reports the condition transitions. current
-// must point to the object's status field and is restored on error.
+// Write updates the status of object to next, unless it is unchanged, and reports the condition transitions. In object,
+// it changes only the status and the resourceVersion, and only on success.
 //
 // The update uses the resourceVersion that the reconcile read, so only one of two concurrent controllers succeeds.
-func (k Kind[S]) Write(
-	ctx context.Context, api client.StatusClient, recorder events.Recorder, object client.Object, current *S, next S,
+func (k Kind[O, S]) Write(
+	ctx context.Context, api client.StatusClient, recorder events.Recorder, object O, next S,
 ) error {
-	if equality.Semantic.DeepEqual(*current, next) {
+	previous := *k.Status(object)
+	if equality.Semantic.DeepEqual(previous, next) {
 		return nil
 	}
 
-	previous := *current
-	*current = next
-	if err := api.Status().Update(ctx, object); err != nil {
-		*current = previous
+	written := object.DeepCopyObject().(O)
+	*k.Status(written) = next
+	if err := api.Status().Update(ctx, written); err != nil {
 		return fmt.Errorf("writing the status of %s: %w", client.ObjectKeyFromObject(object), err)
 	}
+	*k.Status(object) = *k.Status(written)
+	object.SetResourceVersion(written.GetResourceVersion())
 
 	recorder.Report(object, events.Transitions(k.Conditions(previous), k.Conditions(next), k.EventRules))
 	if k.Waits != nil {

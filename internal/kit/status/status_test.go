@@ -17,7 +17,8 @@ import (
 )
 
 // A PVC stands in for a custom resource with conditions.
-var kind = Kind[corev1.PersistentVolumeClaimStatus]{
+var kind = Kind[*corev1.PersistentVolumeClaim, corev1.PersistentVolumeClaimStatus]{
+	Status: func(pvc *corev1.PersistentVolumeClaim) *corev1.PersistentVolumeClaimStatus { return &pvc.Status },
 	Conditions: func(s corev1.PersistentVolumeClaimStatus) []metav1.Condition {
 		var found []metav1.Condition
 		for _, c := range s.Conditions {
@@ -71,8 +72,9 @@ func TestWrite(t *testing.T) {
 			if err := api.Get(t.Context(), client.ObjectKeyFromObject(claim), claim); err != nil {
 				t.Fatal(err)
 			}
+			claim.Spec.VolumeName = "in-memory-default"
 			sent := recorders.NewFakeRecorder(4)
-			err := kind.Write(t.Context(), api, events.Recorder{Events: sent}, claim, &claim.Status, c.next)
+			err := kind.Write(t.Context(), api, events.Recorder{Events: sent}, claim, c.next)
 			close(sent.Events)
 			var emitted []string
 			for event := range sent.Events {
@@ -87,6 +89,9 @@ func TestWrite(t *testing.T) {
 			}
 			if claim.Status.Conditions[0].Reason != c.after {
 				t.Errorf("claim.Status.Conditions[0].Reason = %q, want %q", claim.Status.Conditions[0].Reason, c.after)
+			}
+			if claim.Spec.VolumeName != "in-memory-default" {
+				t.Errorf("claim.Spec.VolumeName = %q, want the caller's value", claim.Spec.VolumeName)
 			}
 			if !slices.Equal(emitted, c.emitted) {
 				t.Errorf("emitted = %q, want %q", emitted, c.emitted)

@@ -178,7 +178,7 @@ func (r *Reconciler) tearDown(ctx context.Context, cluster *v1beta2.GarageCluste
 	}
 
 	next := status.Deleting(cluster, out.Waits, r.Clock.Now())
-	if err := clusterKind.Write(ctx, r.Client, r.Events, cluster, &cluster.Status, next); err != nil {
+	if err := clusterKind.Write(ctx, r.Client, r.Events, cluster, next); err != nil {
 		return outcome.Result(outcome.Failed(err))
 	}
 	r.Metrics.Forget(v1beta2.KindGarageCluster, key) // the rollout metric no longer applies

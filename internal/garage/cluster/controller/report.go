@@ -39,7 +39,8 @@ import (
 
 // clusterKind and nodeKind select the condition changes that are emitted as events.
 var (
-	clusterKind = kitstatus.Kind[v1beta2.GarageClusterStatus]{
+	clusterKind = kitstatus.Kind[*v1beta2.GarageCluster, v1beta2.GarageClusterStatus]{
+		Status:     func(c *v1beta2.GarageCluster) *v1beta2.GarageClusterStatus { return &c.Status },
 		Conditions: func(s v1beta2.GarageClusterStatus) []metav1.Condition { return s.Conditions },
 		Waits:      func(s v1beta2.GarageClusterStatus) common.Waits { return s.Waits },
 		EventRules: events.Rules{
@@ -71,7 +72,8 @@ var (
 			},
 		},
 	}
-	nodeKind = kitstatus.Kind[v1beta1.GarageNodeStatus]{
+	nodeKind = kitstatus.Kind[*v1beta1.GarageNode, v1beta1.GarageNodeStatus]{
+		Status:     func(n *v1beta1.GarageNode) *v1beta1.GarageNodeStatus { return &n.Status },
 		Conditions: func(s v1beta1.GarageNodeStatus) []metav1.Condition { return s.Conditions },
 		EventRules: events.Rules{
 			Types: []string{
@@ -286,7 +288,7 @@ func (r *reporter) writeStatus(ctx context.Context) error {
 		object := node.GarageNode
 		next := indexed.Node(node, now)
 		nodes[node.Name()] = next
-		if err := nodeKind.Write(ctx, r.env.Client, r.env.Events, object, &object.Status, next); err != nil {
+		if err := nodeKind.Write(ctx, r.env.Client, r.env.Events, object, next); err != nil {
 			return err
 		}
 	}
@@ -294,7 +296,7 @@ func (r *reporter) writeStatus(ctx context.Context) error {
 	defer r.recordMetrics()
 	next := r.report.Build(nodes, now)
 	next.Recreations = r.env.Recreations.Records(next.Waits)
-	return clusterKind.Write(ctx, r.env.Client, r.env.Events, cluster, &cluster.Status, next)
+	return clusterKind.Write(ctx, r.env.Client, r.env.Events, cluster, next)
 }
 
 // recordMetrics exports the conditions and waits. The metrics of a step that did not run are unchanged.

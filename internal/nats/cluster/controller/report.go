@@ -27,7 +27,8 @@ import (
 )
 
 // kind configures status writes and condition events. Settled emits no events because every restart flips it.
-var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
+var kind = kitstatus.Kind[*v1beta1.NatsCluster, v1beta1.NatsClusterStatus]{
+	Status:     func(c *v1beta1.NatsCluster) *v1beta1.NatsClusterStatus { return &c.Status },
 	Waits:      func(s v1beta1.NatsClusterStatus) common.Waits { return s.Waits },
 	Conditions: func(s v1beta1.NatsClusterStatus) []metav1.Condition { return s.Conditions },
 	EventRules: events.Rules{
@@ -81,15 +82,7 @@ func (r *reconciliation) journalRepair(ctx context.Context, journal *v1beta1.Rep
 		r.cluster.Status = next
 		return nil
 	}
-	return r.storeStatus(ctx, next)
-}
-
-// storeStatus writes the status if it changed. It keeps the resolved storage, which the response would replace.
-func (r *reconciliation) storeStatus(ctx context.Context, next v1beta1.NatsClusterStatus) error {
-	resolved := r.cluster.Spec.JetStream.DeepCopy()
-	err := kind.Write(ctx, r.Client, r.Events, r.cluster, &r.cluster.Status, next)
-	r.cluster.Spec.JetStream = resolved
-	return err
+	return kind.Write(ctx, r.Client, r.Events, r.cluster, next)
 }
 
 func (r *reconciliation) journalRollout(ctx context.Context, result rollout.Result) error {
@@ -178,7 +171,7 @@ func (r *reconciliation) writeStatus(ctx context.Context, report status.Report) 
 	diskWarnings := describeDiskChanges(r.cluster, next)
 	removals := slices.Clone(r.cluster.Status.Removals)
 	reported := replicas.Entries(r.cluster.Status)
-	if err := r.storeStatus(ctx, next); err != nil {
+	if err := kind.Write(ctx, r.Client, r.Events, r.cluster, next); err != nil {
 		return err
 	}
 

@@ -111,6 +111,7 @@ func (r *reconciliation) cancelDeletion(ctx context.Context) outcome.Outcome {
 // observeServers takes the snapshot. It cannot fail: a value that could not be read is unknown.
 func (r *reconciliation) observeServers(ctx context.Context) {
 	r.snap = r.env.NATS.Snapshot(ctx, r.Client)
+	r.cluster.Spec.JetStream = observe.ResolveStorage(r.cluster, r.snap.Servers) // a default, which is never stored
 	r.report.Servers = r.snap.Servers
 	r.report.Settled = r.snap.Settled
 	r.report.Stranded = r.snap.Stranded

@@ -45,12 +45,8 @@ func (o *Observer) extraQueryTime() time.Duration { return o.QueryTime / 2 }
 
 // Snapshot reads the servers' objects and queries the servers. For a cluster that is being deleted, it bypasses reader
 // and also reads objects by name, so that a stale cache or a missing label cannot release the finalizer.
-//
-// It applies ResolveStorage to o.Cluster.
 func (o *Observer) Snapshot(ctx context.Context, reader client.Reader) Snapshot {
-	servers := o.withPVCs(ctx, o.read(ctx, reader))
-	ResolveStorage(o.Cluster, servers)
-	return o.snapshot(ctx, servers)
+	return o.snapshot(ctx, o.withPVCs(ctx, o.read(ctx, reader)))
 }
 
 func (o *Observer) read(ctx context.Context, reader client.Reader) fact.Fact[Servers] {

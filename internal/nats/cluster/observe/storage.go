@@ -15,17 +15,19 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// ResolveStorage fills in an omitted spec.jetstream.volumeClaimTemplate, in memory only. Afterwards, a JetStream
-// without a template is on ephemeral storage.
+// ResolveStorage returns spec.jetstream with an omitted volumeClaimTemplate filled in. A result without a template is
+// on ephemeral storage.
 //
 // The result follows the servers' objects, so neither a lost status nor a manifest that is applied again changes it.
-func ResolveStorage(cluster *v1beta1.NatsCluster, read fact.Fact[Servers]) {
+func ResolveStorage(cluster *v1beta1.NatsCluster, read fact.Fact[Servers]) *v1beta1.JetStream {
 	servers, known := read.Get()
 	if !known {
-		cluster.Spec.JetStream = render.AssumeStorage(cluster).Spec.JetStream
-	} else if pvc := impliedPVC(cluster, servers); pvc != nil {
-		cluster.Spec.JetStream = render.WithPVC(cluster.Spec.JetStream, *pvc)
+		return render.AssumeStorage(cluster).Spec.JetStream
 	}
+	if pvc := impliedPVC(cluster, servers); pvc != nil {
+		return render.WithPVC(cluster.Spec.JetStream, *pvc)
+	}
+	return cluster.Spec.JetStream
 }
 
 // impliedPVC returns the PVC spec that an omitted template stands for: that of the servers' volumes, or the default for

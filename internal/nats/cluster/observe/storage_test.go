@@ -87,10 +87,10 @@ func TestResolveStorage(t *testing.T) {
 			}
 			cluster.Status.NeverReady = new(!c.wasReady)
 
-			ResolveStorage(cluster, fact.Known(c.servers))
+			resolved := ResolveStorage(cluster, fact.Known(c.servers))
 
 			got := ephemeral
-			if template := cluster.Spec.JetStream.VolumeClaimTemplate; template != nil {
+			if template := resolved.VolumeClaimTemplate; template != nil {
 				got = template.Spec.Resources.Requests.Storage().String()
 			}
 			if got != c.want {

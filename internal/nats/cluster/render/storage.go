@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
 )
 
-// Render, like every step of a reconcile, reads a JetStream without a volumeClaimTemplate as ephemeral. Package observe
+// Render, like every step of a reconcile, reads a JetStream without a volumeClaimTemplate as ephemeral. The controller
 // therefore fills in an omitted template first, from the servers' volumes or with DefaultPVC.
 
 // defaultVolumeSize is the size of a new cluster's PVCs. It is modest, because a PVC can grow in place but not shrink.

@@ -47,8 +47,8 @@ func restoreStatus(ctx context.Context, env step.Env, snap observe.Snapshot, sha
 		}
 	}
 
-	written.Spec = cluster.Spec // the response lacks what observe.ResolveStorage has filled in
-	*cluster = *written
+	cluster.Status = written.Status
+	cluster.ResourceVersion = written.ResourceVersion
 	return nil
 }
 
