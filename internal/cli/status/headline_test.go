@@ -21,7 +21,6 @@ import (
 	nats "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/reach"
-	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -194,23 +193,11 @@ func TestFullServersSayWhichWritesFail(t *testing.T) {
 	expectStatus(t, "nats", full(2, memory), "writes to memory streams are refused by demo-0, demo-1", "!volumes")
 }
 
-func TestMessagesUseTheNamesOfTheTables(t *testing.T) {
-	closed := refused.Closed("Pod demo-1-0 is not Ready; stream $G/orders waits for Pod other-0").
-		With(wait.Do("As a user of account $G, list jetstream/$G/streams", "ls", "$G/orders"))
+func TestMessagesUseTheStreamNamesOfTheTable(t *testing.T) {
+	closed := refused.Closed("stream $G/orders has no leader").With(wait.Do("List jetstream/$G/streams", "ls", "$G/orders"))
 
 	expectStatus(t, "nats", natsIn(t, "", during(wait.Health, "", closed), "", up, up, up),
-		"the Pod of demo-1 is not Ready; stream orders waits for Pod other-0",
-		"As a user of the default account, list jetstream/$G/streams: ls '$G/orders'")
-}
-
-func TestRefusalOfAPodIsQuotedOnce(t *testing.T) {
-	const failure = `pods "demo-1-0" is forbidden: exceeded quota`
-	waits := slices.Concat(
-		during("RollingRestart", "demo-1", patient.Closed("Pod demo-1-0 cannot be created: "+failure)),
-		during(wait.Health, "", scheduling.CheckAdmitted("demo", "demo-1", failure)))
-
-	expectStatus(t, "nats", natsIn(t, "", waits, "", up, down, up),
-		"the Pod of demo-1 cannot be created Waiting Kubernetes refuses the Pod of demo-1: "+failure)
+		"stream orders has no leader", "List jetstream/$G/streams: ls '$G/orders'")
 }
 
 func TestMemberThatIsOutOfServiceSaysSo(t *testing.T) {

@@ -380,7 +380,7 @@ func (sys system) read(ctx context.Context, s *kube.Session, name string) ([]Clu
 		if sys.reword != nil {
 			sys.reword(ctx, s, &c)
 		}
-		c.simplifyMessages()
+		c.shortenStreamNames()
 		clusters = append(clusters, c)
 	}
 	return clusters, nil

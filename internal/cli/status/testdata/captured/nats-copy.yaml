@@ -69,7 +69,7 @@ objects:
           1500}
       remedies:
       - command: [nats, stream, cluster, step-down, --preferred, demo-1, --, orders]
-        description: As a user of account $G, move the leader of stream orders to demo-1
+        description: As a user of the default account, move the leader of stream orders to demo-1
         discards: false
       - command: [kubectl, logs, demo-0-0, -c, nats, -n, default]
         description: If the leader logs "Error loading message for catchup", its replica is damaged. Without

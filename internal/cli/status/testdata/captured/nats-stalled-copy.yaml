@@ -18,7 +18,7 @@ objects:
       type: Settled}
     - {message: All servers match the spec., reason: UpToDate, status: 'False', type: Progressing}
     - {message: 'stream replicas on demo-2 are catching up; no progress since 2027-01-04T08:53:54Z: stream
-        $G/orders on demo-2 is at sequence 627 of 1500. As a user of account $G, move the leader of stream
+        $G/orders on demo-2 is at sequence 627 of 1500. As a user of the default account, move the leader of stream
         orders to demo-1: nats stream cluster step-down --preferred demo-1 -- orders. If the leader logs
         "Error loading message for catchup", its replica is damaged. Without another that can lead, follow
         "A copy stands still" in the troubleshooting guide: kubectl logs demo-0-0 -c nats -n default.
@@ -76,7 +76,7 @@ objects:
           1500}
       remedies:
       - command: [nats, stream, cluster, step-down, --preferred, demo-1, --, orders]
-        description: As a user of account $G, move the leader of stream orders to demo-1
+        description: As a user of the default account, move the leader of stream orders to demo-1
         discards: false
       - command: [kubectl, logs, demo-0-0, -c, nats, -n, default]
         description: If the leader logs "Error loading message for catchup", its replica is damaged. Without

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
@@ -165,7 +166,12 @@ func StepDown(id settled.Group, to string) wait.Remedy {
 		kind = "consumer"
 		names = append(names, id.Consumer)
 	}
-	return wait.Do("As a user of account "+id.Account+", move the leader of "+kind+" "+names[len(names)-1]+" to "+to,
+
+	account := "account " + id.Account
+	if id.Account == sysapi.GlobalAccount {
+		account = "the default account"
+	}
+	return wait.Do("As a user of "+account+", move the leader of "+kind+" "+names[len(names)-1]+" to "+to,
 		append([]string{"nats", kind, "cluster", "step-down", "--preferred", to, "--"}, names...)...)
 }
 
