@@ -109,20 +109,28 @@ func (k *walk) try(tally verdict.Tally, edited declared) {
 }
 
 // passing are the reasons of a resource whose controller is still at work.
-var passing = []string{
-	"", "Pending", "Reconfiguring", "ReplicaBehind", "NoLeader", "WouldDiscard", "StreamNotReady", "ServersBehind",
-}
+var passing = []string{"", "Pending", "Reconfiguring", "ReplicaBehind", "NoLeader", "ServersBehind"}
+
+// doubtful are the reasons that can end by themselves, and count as a refusal only after settleTime.
+var doubtful = []string{"WouldDiscard", "StreamNotReady"}
 
 // awaitRefusal returns "" as soon as the spec is in effect, or else the controller's message. Unless a refusal is
-// expected, it gives the controller time to overcome one.
+// expected, it gives the controller time to overcome one. It fails the test if the controller never decides.
 func (k *walk) awaitRefusal(d declared, isExpected bool) string {
 	var last metav1.Condition
 	started := time.Now()
-	gomega.NewGomega(func(string, ...int) {}).Eventually(func() bool {
+	k.Eventually(func() bool {
 		last = k.obstacle(d)
-		isFinal := last.Status == metav1.ConditionFalse && !slices.Contains(passing, last.Reason)
-		return last.Type == "" || (isFinal && (isExpected || time.Since(started) > 15*time.Second))
-	}, settleTime, 100*time.Millisecond).Should(gomega.BeTrue())
+		switch {
+		case last.Type == "":
+			return true
+		case last.Status != metav1.ConditionFalse, slices.Contains(passing, last.Reason):
+			return false
+		case slices.Contains(doubtful, last.Reason):
+			return time.Since(started) > settleTime
+		}
+		return isExpected || time.Since(started) > 15*time.Second
+	}, 2*settleTime, 100*time.Millisecond).Should(gomega.BeTrue(), func() string { return last.String() })
 
 	// A key starts its next rotation by itself, when the overlap of the previous one ends.
 	if last.Type == "" || last.Reason == "RotationPending" {
