@@ -207,7 +207,13 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 // setRetirement describes a site that leaves its federation. Its nodes leave the S3 Service at the start.
 func (c *Cluster) setRetirement(retirement *v1beta2.SiteRetirement) {
 	for i, m := range c.Members {
-		c.Members[i].mayFail = m.mayFail || (m.Pod != nil && !isStuck(m.Pod))
+		isRunning := m.Pod != nil && !isStuck(m.Pod)
+		isConnected := ptr.Deref(m.Object.(*v1beta1.GarageNode).Status.Connected, false)
+		c.Members[i].mayFail = m.mayFail || isRunning
+		if isRunning && isConnected && m.Activity == "" && retirement.CompletedAt == nil {
+			c.Members[i].planned = true
+			c.Members[i].Activity = "Retiring"
+		}
 	}
 
 	if retirement.CompletedAt == nil {

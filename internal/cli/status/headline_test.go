@@ -114,6 +114,18 @@ func TestRetiredSiteCanBeDeleted(t *testing.T) {
 	}), "Retired", "it can be deleted", "!Unknown", "!clients can")
 }
 
+func TestRetiringSiteIsDegradedOnlyByADisconnectedNode(t *testing.T) {
+	for health, isConnected := range map[string]bool{"Changing": true, "Degraded": false} {
+		objects := withLast(garageIn(nil, down), func(c *v1beta2.GarageCluster) {
+			c.Annotations = map[string]string{v1beta2.AnnotationDrain: "true"}
+			c.Status.SiteRetirement = &v1beta2.SiteRetirement{}
+		})
+		withLast(objects, func(node *v1beta1.GarageNode) { node.Status.Connected = &isConnected })
+
+		expectStatus(t, "garage", objects, health, "the site is retiring")
+	}
+}
+
 func TestUnreadyNodeOfARetiringSiteHasNotFailed(t *testing.T) {
 	expectStatus(t, "garage", withLast(garageIn(nil, up, down), func(c *v1beta2.GarageCluster) {
 		c.Annotations = map[string]string{v1beta2.AnnotationDrain: "true"}
