@@ -46,33 +46,50 @@ func lowerLimit(a, b int64) int64 {
 	return min(a, b)
 }
 
-// keepExports returns the parts of the previous exports that are also wanted. They become private if the wanted one is.
+// keepExports returns the parts of the previous exports that are also wanted. A JWT cannot have one export within
+// another, so the wider part stays.
 func keepExports(previous jwt.Exports, wanted []*jwt.Export) (kept jwt.Exports) {
-	for _, export := range previous {
-		for _, next := range wanted {
-			subject, overlaps := wildcard.Intersect(export.Subject, next.Subject)
-			if next.Name == export.Name && !isSubject(next.Subject) { // an invalid value removes nothing
-				subject, overlaps = export.Subject, true
-			}
-			if !overlaps || next.Type != export.Type || !isSubject(subject) {
-				continue
-			}
-
-			part := *export
-			part.Subject = subject
-			part.TokenReq = export.TokenReq || next.TokenReq
-
-			// These settings refer to the wildcards of the whole subject.
-			isDivisible := subject == export.Subject || (export.AccountTokenPosition == 0 && export.Latency == nil)
-			isRepeated := slices.ContainsFunc(kept, func(other *jwt.Export) bool {
-				return other.Type == part.Type && (subject.IsContainedIn(other.Subject) || other.Subject.IsContainedIn(subject))
-			})
-			if isDivisible && !isRepeated {
-				kept.Add(&part)
-			}
+	parts := lists.FlatMap(previous, func(export *jwt.Export) []*jwt.Export { return wantedParts(export, wanted) })
+	for _, part := range parts {
+		hasWider := slices.ContainsFunc(parts, func(other *jwt.Export) bool {
+			return other.Type == part.Type && other.Subject != part.Subject && wildcard.Covers(other.Subject, part.Subject)
+		})
+		isRepeated := slices.ContainsFunc(kept, func(other *jwt.Export) bool {
+			isNested := part.Subject.IsContainedIn(other.Subject) || other.Subject.IsContainedIn(part.Subject)
+			return other.Type == part.Type && isNested
+		})
+		if !hasWider && !isRepeated {
+			kept.Add(part)
 		}
 	}
 	return kept
+}
+
+// wantedParts returns what the export shares with each wanted one. A part is private if either of them is.
+func wantedParts(export *jwt.Export, wanted []*jwt.Export) (parts []*jwt.Export) {
+	for _, next := range wanted {
+		subject, overlaps := wildcard.Intersect(export.Subject, next.Subject)
+		if next.Name == export.Name && !isSubject(next.Subject) { // an invalid value removes nothing
+			subject, overlaps = export.Subject, true
+		}
+		// These settings refer to the wildcards of the whole subject.
+		isDivisible := subject == export.Subject || (export.AccountTokenPosition == 0 && export.Latency == nil)
+		if !overlaps || next.Type != export.Type || !isSubject(subject) || !isDivisible {
+			continue
+		}
+
+		part := *export
+		part.Subject = subject
+		part.TokenReq = export.TokenReq || next.TokenReq
+
+		// The entry with the export's name comes first, so that an added entry cannot make the export private.
+		if next.Name == export.Name {
+			parts = slices.Insert(parts, 0, &part)
+		} else {
+			parts = append(parts, &part)
+		}
+	}
+	return parts
 }
 
 func isSubject(subject jwt.Subject) bool {

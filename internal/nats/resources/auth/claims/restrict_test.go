@@ -105,3 +105,35 @@ func TestInvalidSubjectRemovesNoExport(t *testing.T) {
 		}
 	}
 }
+
+func TestAddedExportsNarrowNoOther(t *testing.T) {
+	subjects := []string{">", "orders.>", "orders.*", "orders.created", "orders.eu.*", "orders.*.created", "*.eu.>"}
+	for _, first := range subjects {
+		for _, second := range subjects {
+			account := jwt.NewAccountClaims("A")
+			account.Exports = jwt.Exports{
+				{Name: "first", Subject: jwt.Subject(first), Type: jwt.Stream},
+				{Name: "second", Subject: jwt.Subject(second), Type: jwt.Stream},
+			}
+			var results jwt.ValidationResults
+			account.Exports.Validate(&results)
+			if !results.IsEmpty() {
+				account.Exports = account.Exports[:1]
+			}
+
+			for _, added := range subjects {
+				spec := v1beta1.NatsAccountSpec{Exports: []v1beta1.Export{
+					{Name: "added", Subject: added, Access: v1beta1.AccessPrivate},
+					{Name: "second", Subject: second},
+					{Name: "first", Subject: first},
+				}}
+
+				got := Restrict(account, spec, false /* denyRoles */)
+
+				if diff := cmp.Diff(account.Exports, got.Exports); diff != "" {
+					t.Errorf("%s and %s, after adding %s: (-want +got)\n%s", first, second, added, diff)
+				}
+			}
+		}
+	}
+}
