@@ -11,9 +11,6 @@ import (
 // HeadlessSuffix ends the name of the Service through which the Pods of a cluster have names.
 const HeadlessSuffix = "-headless"
 
-// multiCluster is the domain of the Multi-Cluster Services API, whose names lead to several Kubernetes clusters.
-const multiCluster = "clusterset.local."
-
 // Of returns the host name in a URL, whose scheme is optional. It is "" for an invalid URL.
 func Of(address string) string {
 	if !strings.Contains(address, "://") {
@@ -30,12 +27,10 @@ func Of(address string) string {
 // Service returns the Service that a Pod in the namespace would mean by host, with any cluster domain. It parses NAME,
 // NAME.NAMESPACE, POD.NAME-headless.NAMESPACE and [POD.]NAME.NAMESPACE.svc[.DOMAIN]. Other hosts have an empty key.
 func Service(host, namespace string) client.ObjectKey {
-	name, domain, inCluster := strings.Cut(strings.TrimSuffix(host, ".")+".", ".svc.")
+	name, _, inCluster := strings.Cut(strings.TrimSuffix(host, ".")+".", ".svc.")
 	parts := strings.Split(strings.TrimSuffix(name, "."), ".")
 	isPod := len(parts) == 3 && strings.HasSuffix(parts[1], HeadlessSuffix)
 	switch {
-	case domain == multiCluster:
-		return client.ObjectKey{}
 	case len(parts) == 1:
 		return client.ObjectKey{Name: parts[0], Namespace: namespace}
 	case len(parts) == 2 || isPod || inCluster:

@@ -13,7 +13,7 @@ func TestService(t *testing.T) {
 		"demo-0-0.headless.nats.svc":     "nats/headless",
 		"demo.nats.svc.corp.example.":    "nats/demo",
 		"demo-0-0.demo-headless.nats":    "nats/demo-headless",
-		"demo.nats.svc.clusterset.local": "/",
+		"demo.nats.svc.clusterset.local": "nats/demo",
 		"nats.example.com":               "/",
 		"nats.svcs.example.com":          "/",
 	} {

@@ -16,7 +16,7 @@ func TestURLNamesAClusterWithAnyDomainButProvesItOnlyWithTheDefault(t *testing.T
 		"tls://demo.nats.svc.cluster.local.:4222": {want: "nats/demo", wantIsLocal: true},
 		"nats://demo-0-0.demo-headless.nats.svc":  {want: "nats/demo", wantIsLocal: true},
 		"nats://demo.nats.svc.corp.example:4222":  {want: "nats/demo"},
-		"nats://demo.nats.svc.clusterset.local":   {want: "/"},
+		"nats://demo.nats.svc.clusterset.local":   {want: "nats/demo"},
 		"nats://nats.example.com":                 {want: "/"},
 		"nats://localhost:4222":                   {want: "/"},
 		"nats://10.0.0.1:4222":                    {want: "/"},
