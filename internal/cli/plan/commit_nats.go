@@ -11,6 +11,7 @@ import (
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/hostname"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
@@ -57,14 +58,16 @@ func (c commit) CreatesAccount(ctx context.Context, key client.ObjectKey) bool {
 // checkMayDial returns an error if a new NatsConnection would send a stored Secret to anything but a NatsCluster of its
 // namespace. A plan runs before its manifests are reviewed.
 func (c commit) checkMayDial(ctx context.Context, connection *natsv1beta1.NatsConnection) error {
+	servers := connect.Servers(connection)
 	isOwnCluster := func(cluster client.ObjectKey) bool {
-		if cluster.Namespace != connection.Namespace {
-			return false
-		}
-		err := c.live.Get(ctx, cluster, &natscluster.NatsCluster{})
-		return err == nil
+		return cluster.Namespace == connection.Namespace && c.live.Get(ctx, cluster, &natscluster.NatsCluster{}) == nil
 	}
-	if lists.All(connect.ClustersAt(connect.Servers(connection)), isOwnCluster) {
+	isForwarded := func(server string) bool { // any other host would be looked up in DNS
+		var service corev1.Service
+		err := c.live.Get(ctx, hostname.Service(hostname.Of(server), connection.Namespace), &service)
+		return err == nil && len(service.Spec.Selector) > 0
+	}
+	if lists.All(connect.ClustersAt(servers), isOwnCluster) && lists.All(servers, isForwarded) {
 		return nil
 	}
 

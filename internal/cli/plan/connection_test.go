@@ -3,6 +3,8 @@ package plan
 import (
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -33,5 +35,28 @@ func TestEditedConnectionIsRenderedButNotDialed(t *testing.T) {
 	steps := p.previewConnection(t.Context(), &Object{stored: stored}, edited)
 	if !steps.Has(preview.Unknown) || !steps.Has(preview.Caution) {
 		t.Errorf("steps = %v, want Unknown and the caution for a system connection", steps)
+	}
+}
+
+func TestStoredSecretGoesOnlyToAForwardedService(t *testing.T) {
+	connection := tenantObject(t, "NatsConnection",
+		"spec: {servers: ['nats://a.tenant.svc.example.org'], token: {secretKeyRef: {name: a, key: token}}}")
+	named := metav1.ObjectMeta{Namespace: "tenant", Name: "a"}
+	api := fake.NewClientBuilder().WithScheme(kube.Scheme).
+		WithObjects(tenantObject(t, "NatsCluster", "spec: {}"), &corev1.Secret{ObjectMeta: named}).Build()
+	check := func() error {
+		return newCommit(api).checkMayDial(t.Context(), connection.(*natsv1beta1.NatsConnection))
+	}
+
+	if err := check(); err == nil {
+		t.Error("without a Service, plan would send the Secret to the host in DNS")
+	}
+
+	service := &corev1.Service{ObjectMeta: named, Spec: corev1.ServiceSpec{Selector: map[string]string{"app": "a"}}}
+	if err := api.Create(t.Context(), service); err != nil {
+		t.Fatal(err)
+	}
+	if err := check(); err != nil {
+		t.Errorf("with a Service: err = %v, want nil", err)
 	}
 }
