@@ -78,6 +78,7 @@ func (a *app) printStatus(found *status.Report) error {
 // readStatus returns the report for the object that ref names, or for everything if ref is empty. After an error,
 // the report has what was read until then.
 func (a *app) readStatus(ctx context.Context, s *kube.Session, ref string) (status.Report, error) {
+	s = s.Snapshot()
 	found, err := a.readStatusIn(ctx, s, ref)
 	if s.Namespace != "" || !apierrors.IsForbidden(err) {
 		return found, err

@@ -85,6 +85,7 @@ func Run(ctx context.Context, s *kube.Session, ref string, skip []string) (*Repo
 		}
 	}
 
+	s = s.Snapshot()
 	found, err := status.Read(ctx, s, ref)
 	if err != nil {
 		return nil, err

@@ -70,14 +70,15 @@ var (
 // Collect reads the session's namespace and the operators. serverLogs adds the logs of the clusters' Pods. It fails
 // only if the clusters cannot be read.
 func Collect(ctx context.Context, s *kube.Session, serverLogs bool) (*Bundle, error) {
-	summary, err := status.Read(ctx, s, "")
+	snapshot := s.Snapshot()
+	summary, err := status.Read(ctx, snapshot, "")
 	if err != nil {
 		return nil, err
 	}
 
 	b := &Bundle{session: s, files: map[string]string{}, collected: map[types.UID]bool{}}
-	b.note(summary.AddResources(ctx, s))
-	b.note(summary.AddBackups(ctx, s, true /* allSchedules */))
+	b.note(summary.AddResources(ctx, snapshot))
+	b.note(summary.AddBackups(ctx, snapshot, true /* allSchedules */))
 	var text strings.Builder
 	summary.Print(view.New(&text))
 	b.files["status.txt"] = text.String()

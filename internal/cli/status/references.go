@@ -52,13 +52,25 @@ var parents = []struct {
 }
 
 // references follows the references between objects. It lists each kind once per namespace.
-type references struct{ snapshot *kube.Session }
+type references struct {
+	snapshot *kube.Session
+	// failed has the kinds that could not be listed in a namespace. The snapshot would try again for each object.
+	failed map[target]bool
+}
 
-func newReferences(s *kube.Session) *references { return &references{snapshot: s.Snapshot()} }
+func newReferences(s *kube.Session) *references {
+	return &references{snapshot: s.Snapshot(), failed: map[target]bool{}}
+}
 
 // get returns nil if the object is missing or cannot be read.
 func (r *references) get(ctx context.Context, t target) *unstructured.Unstructured {
-	all, _ := r.snapshot.Inventory(ctx, t.kind, t.Namespace)
+	scope := target{kind: t.kind, ObjectKey: client.ObjectKey{Namespace: t.Namespace}}
+	if r.failed[scope] {
+		return nil
+	}
+
+	all, err := r.snapshot.Inventory(ctx, t.kind, t.Namespace)
+	r.failed[scope] = err != nil
 	return all.Raw(t.ObjectKey)
 }
 

@@ -111,7 +111,8 @@ func (r *reconciliation) cancelDeletion(ctx context.Context) outcome.Outcome {
 // observeServers takes the snapshot. It cannot fail: a value that could not be read is unknown.
 func (r *reconciliation) observeServers(ctx context.Context) {
 	r.snap = r.env.NATS.Snapshot(ctx, r.Client)
-	r.cluster.Spec.JetStream = observe.ResolveStorage(r.cluster, r.snap.Servers) // a default, which is never stored
+	// A manifest can omit the PVC template. The steps read its default from the spec, which no step writes back.
+	r.cluster.Spec.JetStream = observe.ResolveStorage(r.cluster, r.snap.Servers)
 	r.report.Servers = r.snap.Servers
 	r.report.Settled = r.snap.Settled
 	r.report.Stranded = r.snap.Stranded
