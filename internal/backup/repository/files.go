@@ -180,7 +180,7 @@ type envelope struct {
 }
 
 // format is the version of the catalog's files. Format 2 is the same, without increments, lines and repeats. A program
-// that knows only that one must not prune a newer copy, because it would remove the pieces.
+// that knows only format 2 must not prune a copy in format 3, because it would delete files that the copy needs.
 const (
 	format       = 3
 	oldestFormat = 2

@@ -42,7 +42,7 @@ func (c *Cluster) revokeRecordKey(ctx context.Context, job string, key adminapi.
 	switch {
 	case err == nil:
 		return c.deleteKey(ctx, key.ID)
-	case ctx.Err() != nil: // that is no failure of the member
+	case ctx.Err() != nil: // the context has ended, so the error says nothing about the Garage node
 		return fmt.Errorf("the expired key %s stays until its buckets are recorded as unfinished: %w", key.ID, ctx.Err())
 	case adminapi.IgnoreTooLarge(err) == nil: // no repeat would succeed, and the key goes on recording its buckets
 		c.access.warnOfExpired(key.ID, err)

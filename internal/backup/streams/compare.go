@@ -294,7 +294,7 @@ func (c *Client) awaitComplete(ctx context.Context, e expectation) (target, erro
 			lastChange = time.Now()
 		case len(s.lost) > 0 && time.Since(lastChange) > assignmentPatience:
 			return t, failure.New(task.Differs, "%w: %s", errLost, lacks)
-		case time.Since(lastChange) > restartPatience: // what is unknown is no reason to delete the stream
+		case time.Since(lastChange) > restartPatience: // no loss is proven, so the restored stream must stay
 			return t, failure.Final(failure.New(task.Differs, "the restored stream cannot be compared: %s", lacks))
 		}
 	}

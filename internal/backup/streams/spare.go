@@ -11,9 +11,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
-// A server that flushes every write also flushes each restored message of a stream with one replica. It does not for a
-// replicated stream, and it flushes all of one before it completes a change to one replica. In a cluster, a restore
-// therefore adds a spare replica for the transfer.
+// Restoring a stream with one replica is slow on a server that flushes every write, because the server flushes each
+// message. The server does not flush each message of a replicated stream, and flushes the whole stream before it
+// completes a change to one replica. In a cluster, a restore therefore adds a spare replica for the transfer.
 
 const (
 	// metadataSpare is in the metadata of a stream whose second replica is only a spare.

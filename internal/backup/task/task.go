@@ -84,8 +84,8 @@ type Task struct {
 
 	// Unavailable has the sources or targets that the operation must record as missing.
 	Unavailable []Item `json:"unavailable,omitempty"`
-	// Unfinished has the buckets that a restore or a copy has not finished writing. Verify refuses those of their copies
-	// that the Backup took for complete, because the writing has then begun during the Backup.
+	// Unfinished has the buckets that a restore or a copy has not finished writing. If the Backup recorded the copy of
+	// such a bucket as complete, the writing began during the Backup, so Verify refuses that copy.
 	Unfinished []Item `json:"unfinished,omitempty"`
 	// Choice tells Inspect what to do about lost items, and Until, if set, makes it ignore later runs.
 	Choice Choice `json:"choice,omitempty"`
@@ -101,7 +101,8 @@ type Task struct {
 	// Retention has the rules of a Prune. They also tell a Backup whether its copies need to be independent.
 	Retention Retention `json:"retention,omitzero"`
 
-	// RestoreID is the same in every attempt of one restore. A stream that an earlier attempt restored is no conflict.
+	// RestoreID is the same in every attempt of one restore. If an earlier attempt has restored a stream, the
+	// restore does not report that stream as a conflict.
 	RestoreID string `json:"restoreID,omitempty"`
 	// Resume is true if an earlier attempt may have written objects. A bucket that is not empty is then a conflict only
 	// if the restore would replace an object with other content. Verify skips the copies that are verified.

@@ -187,7 +187,8 @@ func PrintItems(p *view.Printer, items []v1alpha1.Item, total int64) {
 	PrintProblems(p, "Warning", items)
 }
 
-// PrintUncounted warns of the streams among the conflicts that show no entries. An unused stream is no conflict.
+// PrintUncounted warns of each conflicting stream that shows no entries. Such a stream may have data, because a restore
+// does not report an unused stream as a conflict.
 func PrintUncounted(p *view.Printer, conflicts []v1alpha1.Item) {
 	for _, item := range conflicts {
 		if item.Kind == "Stream" && item.Entries == 0 {

@@ -55,7 +55,7 @@ var (
 )
 
 // Untested returns sentences about a minor version that is newer than any tested one. It returns "" for any other
-// version, and for text that is no version.
+// version, and for text that it cannot parse.
 func (s Server) Untested(text string) string {
 	parsed, err := version.ParseGeneric(text)
 	if err != nil {
@@ -83,7 +83,7 @@ func (s Server) SecurityDefects(text string) (sentences []string) {
 	return sentences
 }
 
-// OfGarageVersion returns why to upgrade from a version of Garage. It returns nothing for text that is no version.
+// OfGarageVersion returns why to upgrade from a version of Garage. It returns nil if it cannot parse the text.
 func OfGarageVersion(text string) []string {
 	if parsed, known := adminapi.ParseVersion(text).Get(); !known || parsed.KeepsOverwrittenObjects() {
 		return nil

@@ -87,7 +87,7 @@ type Cluster struct {
 	Waits      common.Waits `json:"waits,omitempty"`
 	Operations []Operation  `json:"operations,omitempty"`
 	Warnings   []string     `json:"warnings,omitempty"`
-	// Network tells what the NetworkPolicy of a NatsCluster means for its clients. It is no warning.
+	// Network describes what the NetworkPolicy of a NatsCluster means for its clients. It is only informational.
 	Network string `json:"network,omitempty"`
 	// Progress describes the data that has yet to move.
 	Progress string `json:"progress,omitempty"`

@@ -69,8 +69,9 @@ type Input struct {
 // A Member is a server or node.
 type Member struct {
 	Name string
-	// Empty is true if it stores no data, like a gateway. It holds up no other member, and waits for no recovery, because
-	// that may need it. Its Storage must change as soon as its replacement begins.
+	// Empty is true if the member stores no data, like a gateway. Such a member does not delay the recovery of another.
+	// Nor does it wait for another recovery, which may need this member. Its Storage must change as soon as its
+	// replacement begins.
 	Empty bool
 	// Storage is the UID of its PVC. The grace period starts again when it changes.
 	Storage string

@@ -22,17 +22,19 @@ const (
 	MeasureInterval = time.Minute
 )
 
-// A Measure is one reading of long work. The zero value means that the work could not be read, which is no advance.
+// A Measure is one reading of long work. The zero value means that the reading failed, and does not count as progress.
 type Measure struct {
 	// Item is what the work is busy with, such as a stream, and Position how far it has come. They are only shown.
 	Item, Position string
 	// Left has the amounts of work that remain. Negate a counter that rises.
 	//
 	// The work advances when any amount falls below its lowest earlier value, so a queue that client writes raise and
-	// lower does not count. An amount comes before those that it feeds: while it falls, the later ones may grow, and
-	// their lowest values are forgotten. No series of readings can therefore imitate progress for ever.
+	// lower does not count. If one queue drains into another, list it first: while an amount falls, the later amounts
+	// may grow, and their lowest values are forgotten.
+	//
+	// No series of readings can therefore imitate progress for ever.
 	Left []int64
-	// Attempt changes when the amounts start over, as after a restart of the process. That is no advance in itself.
+	// Attempt changes when the amounts start over, as after a restart of the process. That alone is not progress.
 	Attempt string
 	// Stage counts the parts of the work that have ended, if it has parts with amounts of their own. The work advances
 	// when the count exceeds what it has been since the last advance, so repeating a part does not count.

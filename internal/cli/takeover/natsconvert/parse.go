@@ -13,9 +13,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
-// The parser of nats-server reads variables and included files from the process that calls it. A parser gives it those
-// of the Pod instead. It inserts the files into the text, and defines every variable as a marker that it replaces
-// afterwards.
+// A parser reads a server's configuration with the variables and included files of that server's Pod. nats-server's own
+// parser would take both from the plugin's process. A parser therefore inserts the files into the text, defines every
+// variable as a marker, and replaces the markers after parsing.
 type parser struct {
 	*conversion
 	env map[string]content

@@ -16,7 +16,8 @@ const (
 	// countPatience is how long a reconcile waits for a count.
 	countPatience = 20 * time.Second
 	// emptyPatience applies instead once the tables were empty, as on the source of a drain, which needs a current count.
-	// What is left to count has one entry for each block that the node has yet to hand over, and shrinks unasked.
+	// The rest of the database has one entry for each block that the node has yet to hand over, so the count gets
+	// faster as the drain proceeds.
 	emptyPatience = 6 * time.Minute
 	// After a slower count, the node's disk rests for restFactor times its duration, and at most for longestRest.
 	restFactor  = 10

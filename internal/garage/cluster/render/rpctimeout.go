@@ -32,7 +32,8 @@ func (p *Plan) suitsShortRPCTimeout(in Input) bool {
 		return false
 	}
 
-	// In a running cluster, a doubt about one node is no reason to restart all.
+	// An external node or an unknown version rules out the short timeout only in a new cluster. In a running cluster,
+	// changing the timeout for that reason would restart every node.
 	return lists.All(append([]*v1beta1.GarageNode{{}}, in.Nodes...), func(node *v1beta1.GarageNode) bool {
 		version, known := versionOf(p.ImageOf(node)) // the empty node has the cluster's image
 		if !known || node.Spec.External != nil {

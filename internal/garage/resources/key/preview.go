@@ -236,8 +236,8 @@ func (p *previewer) previewSecret(ctx context.Context) (steps preview.Steps) {
 	return steps
 }
 
-// PreviewRotation returns the steps for the keys that the spec replaces. It needs only the status. A key that keeps
-// working for an overlap is no loss.
+// PreviewRotation returns the steps for the keys that the spec replaces. It needs only the status. A replaced key that
+// keeps working during an overlap is not reported as a loss.
 func PreviewRotation(key *v1beta1.GarageKey, now time.Time) (steps preview.Steps) {
 	if key.DeletionTimestamp != nil {
 		return nil

@@ -98,8 +98,9 @@ func (e editor) revokeOwn(ctx context.Context) error {
 	return e.revoke(ctx, e.withdrawnPermissions(ctx))
 }
 
-// sharedBuckets returns the buckets of a tenant's next journal that belong to another namespace, or to none. A bucket
-// that the status has as the tenant's own stays so without its GarageBucket, which the tenant can delete at any moment.
+// sharedBuckets returns the buckets of a tenant's next journal that belong to another namespace, or to none. A tenant
+// can delete its GarageBucket at any moment, so a bucket without a GarageBucket still counts as the tenant's own if the
+// key's status records it as such.
 func (e editor) sharedBuckets(ctx context.Context, journal []v1beta1.BucketAccess) (ids []string) {
 	own := policy.AccessOf(e.key.Status.ManagedGrants...)
 	for _, id := range e.key.Status.SharedBucketIDs {

@@ -11,7 +11,8 @@ import (
 )
 
 // Replicas are compared in two steps. A scan of one lists the sequences of which it has no record, and the others then
-// search for messages that they still store under those. In that order, a deletion that all apply is no difference.
+// search for messages that they still store under those sequences. Because the search comes second, a deletion that all
+// replicas apply meanwhile is not reported as a difference.
 
 // maxOutlineBytes limits the outlines of a report to about a million ranges.
 const maxOutlineBytes = 2 << 20

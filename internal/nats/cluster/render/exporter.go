@@ -82,7 +82,7 @@ func exporterContainer(e exporter) corev1.Container {
 	}
 }
 
-// What the exporter needs, with a reserve. An object is a stream or a consumer that has its own series.
+// The exporter's memory and CPU needs, with a reserve. An object is a stream or a consumer that has its own series.
 const (
 	exporterBaseBytes = 20 << 20
 	// exporterBytesPerObject allows for two scrapes at a time, as from a pair of Prometheus servers.

@@ -213,7 +213,7 @@ type Group struct {
 	Position, Passed uint64
 	// Moving is true while the members change.
 	Moving bool
-	// Tolerance is the difference that is no finding.
+	// Tolerance is how much the replicas may differ before the comparison reports a finding.
 	Tolerance Tolerance
 	Finding
 }

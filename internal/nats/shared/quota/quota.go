@@ -1,5 +1,5 @@
-// Package quota compares streams and accounts with the limits at which NATS refuses clients. A limit at which a stream
-// discards its old messages is no quota.
+// Package quota compares streams and accounts with the limits at which NATS refuses clients. It ignores a limit at
+// which a stream discards its old messages instead.
 package quota
 
 import (
@@ -131,7 +131,7 @@ func (u Usage) advise(noun string) string {
 	return fmt.Sprintf("%s. %s, or raise spec.%s.", u.Describe("The "+noun), u.relief, u.Field)
 }
 
-// A Stream has the contents and the limits of one replica. A limit that is not positive is no limit.
+// A Stream has the contents and the limits of one replica. A limit of zero or less means unlimited.
 type Stream struct {
 	Name                                string
 	InMemory, DiscardsNew, Sealed       bool
@@ -187,7 +187,7 @@ func Distinct(replicas []Stream) []Stream {
 	return slices.CompactFunc(sorted, func(a, b Stream) bool { return a.Name == b.Name })
 }
 
-// A Tier has the limits of an account for one replica count, or for all. A limit that is not positive is no quota.
+// A Tier has the limits of an account for one replica count, or for all. A limit of zero or less is ignored.
 type Tier struct {
 	// Replicas is 0 for an account without tiers. Only then does each replica count against the limits.
 	Replicas                                     int64

@@ -49,8 +49,9 @@ func FlushNewKeys(ctx context.Context, env step.Env, snap observe.Snapshot) {
 	}
 }
 
-// restartWithNewKey deletes the Pod of a node whose corrupt key was discarded. After a stop, the node's own wait
-// names its Pod. This is no transaction, because the node has never run, and no gate depends on it.
+// restartWithNewKey deletes the Pod of a node whose corrupt key was discarded. If that keeps repeating, it emits a
+// warning instead, and the node's own wait names its Pod. The deletion needs no transaction.Run, because the node has
+// never run, and no gate depends on the node.
 func restartWithNewKey(ctx context.Context, env step.Env, node observe.Node) error {
 	if stopped := env.Recreations.Count(recreate.Of(node.Pod, nil, "its new node key is corrupt")); stopped != nil {
 		env.Events.Warning(node.GarageNode, node.Pod, "NodeKeyCorrupt", "Restart",
@@ -64,7 +65,7 @@ func restartWithNewKey(ctx context.Context, env step.Env, node observe.Node) err
 }
 
 // freeVolumes stops a node whose Pod keeps the task that discards its key from mounting the volumes. The node starts
-// again when the task has ended. Like restartWithNewKey, this is no transaction.
+// again when the task has ended. Like restartWithNewKey, it needs no transaction.Run.
 func freeVolumes(ctx context.Context, env step.Env, node observe.Node) error {
 	task, _ := node.ExclusiveTask(metadatadir.TaskDiscardKey)
 	if task == nil || node.Workload == nil || node.Pod == nil {

@@ -36,7 +36,8 @@ func Run(
 	}
 
 	if plan.Step == Execute {
-		// This is no transaction, because a command has no gate to check again. It must only not have finished already.
+		// A command has no gate to check again, so it needs no transaction.Run. This check only keeps a stale
+		// cache from repeating a command that has finished.
 		if err := apply.CheckUnchanged(ctx, env.Live, snap.Cluster); err != nil {
 			return last, step.Fail(snap.Cluster, err)
 		}

@@ -468,7 +468,7 @@ func (d *decision) planDataVolume(node observe.Node) {
 }
 
 // needsDataReset reports whether an empty data directory may be why Garage crashes. If the reset has to stop the node,
-// that must be certain, or another kind of crash would stop it again and again.
+// the cause must be certain. Otherwise a crash with another cause would make the operator stop the node repeatedly.
 func needsDataReset(node observe.Node) bool {
 	if node.GarageNode.InPool() {
 		return node.LastCrash() != nil

@@ -349,7 +349,7 @@ func (r *repair) checkResync(m Member, workers []adminapi.Worker, now time.Time)
 
 func isBusy(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }
 
-// record records the workers that are idle without errors, and reports whether each has been seen so by now.
+// record adds the workers that are idle without errors, and reports whether every worker has been idle at least once.
 func (seen *idleWorkers) record(workers []adminapi.Worker, busy func(adminapi.Worker) bool) bool {
 	all := len(workers) > 0
 	next := idleWorkers{} // forgets the workers that are no longer listed

@@ -12,7 +12,8 @@
 //
 // No change restarts a Pod, and a Pod keeps the settings with which it was created.
 //
-// What admission makes of the settings stays, except for a label whose startup probe no longer checks the volume.
+// If admission changes these settings, the operator accepts the change. The exception is the Service's label, which
+// does not stay if the changed startup probe no longer checks the volume.
 //
 // # Crash safety
 //

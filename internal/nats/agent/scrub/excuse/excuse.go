@@ -65,7 +65,8 @@ func (r Rules) followConsumers(sequence uint64) bool {
 }
 
 // perSubject returns how many later records of its subject show that the present limit has removed a message, or 0.
-// Those that are acknowledged or expire one by one may never have reached it together.
+// If messages are acknowledged or expire one by one, later records prove nothing about a limit above 1, because the
+// stream may never have stored those messages at the same time.
 func (r Rules) perSubject() uint64 {
 	if r.Config.MaxMsgsPer > 1 && (r.Config.Retention != "limits" || r.Config.AllowMsgTTL) {
 		return 0

@@ -123,7 +123,8 @@ func whyOutdated(snap observe.Snapshot, server observe.Server, wanted Credential
 		return "lacks the additions to spec.staticAuth"
 	}
 
-	// What prevents a reload, such as a ConfigMap that the user is editing, can end before the certificate does.
+	// The obstacle to a reload, such as a ConfigMap that the user is editing, may go away before the certificate
+	// expires. A server that can reload is therefore restarted only on the certificate's last day.
 	expiry := reloadInput(snap, server, wanted).UnreloadableExpiry(server)
 	if expiry.IsZero() || (canReload && expiry.Sub(now) >= lastDay) {
 		return ""

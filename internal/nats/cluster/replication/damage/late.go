@@ -9,8 +9,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
 )
 
-// A server starts with the rules that it had when it stopped, and can apply them to all that it has missed. However
-// short its absence, a change in that time therefore explains nothing that it lacks.
+// Suppose that a user raises a stream's limit while a server is down, however briefly. The server starts with the old
+// limit, and can apply it to all the messages that it has missed. Clients expect those messages to be stored, so a
+// change during a server's absence never excuses a message that the server lacks.
 
 // noteOutdated records the absent servers whose rules keep less than those of a current replica. A server that replies
 // receives the change too, even if it is not current.

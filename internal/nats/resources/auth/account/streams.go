@@ -128,8 +128,8 @@ func (s *State) OwnsServerAccount() bool {
 
 // CheckDeletion returns a problem if the account may have data, and reports whether it is known to have no stream.
 //
-// The servers create their MQTT streams at the first MQTT login, and never delete them. Without messages, those have
-// no session and no retained message, and are no problem. The servers still need the account to load them.
+// The servers create their MQTT streams at the first MQTT login, and never delete them. Empty MQTT streams hold no
+// session or retained message, so they do not block the deletion. The servers still need the account to load them.
 func (s *State) CheckDeletion(list Lister, now time.Time) (empty bool, err error) {
 	signed := s.Current
 	if s.IsRecovering() { // the JWT proves nothing until it was compared with the servers'

@@ -196,8 +196,8 @@ func (r *shared) isLeaving(ctx context.Context, operator *v1beta1.NatsOperator) 
 	return len(r.listLeaving(ctx, operator)) > 0
 }
 
-// isEnding reports whether the NatsOperator is being deleted, or whether another prerequisite will soon be gone. One
-// that stays for its accounts and users can do so for days, and is no reason to hurry.
+// isEnding reports whether the NatsOperator is being deleted, or whether another prerequisite will soon be gone. A
+// prerequisite whose deletion waits for its accounts and users does not count, because that wait can last for days.
 func (r *shared) isEnding(ctx context.Context, operator *v1beta1.NatsOperator) bool {
 	return isDeleting(operator) || slices.ContainsFunc(r.listLeaving(ctx, operator), func(leaving client.Object) bool {
 		isBrief, _ := r.waitsBriefly(ctx, leaving, operator) // false after a failed read
@@ -213,7 +213,7 @@ func (r *shared) listLeaving(ctx context.Context, operator *v1beta1.NatsOperator
 		users      v1beta1.NatsUserList
 	)
 
-	// What cannot be read is not being deleted.
+	// If a read fails, the object stays empty, and so counts as not being deleted.
 	_ = r.cache.Get(ctx, refs.SystemAccountOf(operator).ObjectKey, &system)
 	_ = r.cache.Get(ctx, r.rosters.connectionOf(operator), &connection)
 	r.list(ctx, &users, refs.To(refs.SystemAccountOf(operator)))

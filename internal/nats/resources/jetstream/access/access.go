@@ -49,7 +49,8 @@ func From(kind, namespace string) grants.Referrer {
 	return grants.Referrer{Group: v1beta1.GroupVersion.Group, Kind: kind, Namespace: namespace}
 }
 
-// Get reads the object that ref names, if from may use it. If it does not exist, it waits at the gate missing.
+// Get reads the object that ref names into target, if the referrer may use that object. If the object does not exist,
+// Get returns a problem that closes the given gate.
 func (c Connector) Get(
 	ctx context.Context, from grants.Referrer, ref natsv1beta1.ObjectReference, target client.Object, missing wait.Gate,
 ) error {

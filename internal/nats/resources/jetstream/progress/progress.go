@@ -18,8 +18,8 @@ const (
 	// absentPatience outlasts the rollout of an application, and the pauses of one that works in batches. It also applies
 	// to retries that delay no other message.
 	absentPatience = 5 * time.Minute
-	// silentPatience applies if messages were delivered, and nobody asks for more. A client that is still working on them
-	// looks the same as one that has died.
+	// silentPatience applies if messages were delivered, and no client requests more. A client that is still working on
+	// them looks the same as one that has died.
 	silentPatience = 15 * time.Minute
 	// maxPause is the longest pause that is expected to recur. It covers a worker that runs once a day.
 	maxPause = 24 * time.Hour
