@@ -149,10 +149,10 @@ func (o operator) standby(context.Context) (string, error) {
 }
 
 func (o operator) namespaces(context.Context) (string, error) {
-	return when(o.Flags["watch-namespaces"] == "", "It has its permissions in every namespace."), nil
+	return when(len(o.Options.WatchNamespaces) == 0, "It has its permissions in every namespace."), nil
 }
 
 func (o operator) ownerID(context.Context) (string, error) {
-	return when(owner.ID(o.Flags["owner-id"]) == owner.DefaultID,
+	return when(o.Options.OwnerID == owner.DefaultID,
 		"It has the default owner ID. Installations that share servers or a backup destination need different ones."), nil
 }

@@ -3,12 +3,13 @@ package kube
 import (
 	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/nats-io/nats.go"
+	"github.com/spf13/pflag"
 	appsv1 "k8s.io/api/apps/v1"
 	clientevents "k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
@@ -21,6 +22,7 @@ import (
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
@@ -54,14 +56,13 @@ type Operator struct {
 	Replicas int32 `json:"-"`
 	// Args is its command line, which the program's own NewProgram can parse.
 	Args []string `json:"-"`
-	// Flags are its command-line flags, without dashes. A flag without a value is "true".
-	Flags map[string]string `json:"-"`
+	// Options has the flags that all controllers share. Its OwnerID is empty unless the command line has one.
+	Options manager.Options `json:"-"`
 }
 
 // Watches reports whether the controller reconciles the objects of a namespace.
 func (o Operator) Watches(namespace string) bool {
-	watched := o.Flags["watch-namespaces"]
-	return watched == "" || slices.Contains(strings.Split(watched, ","), namespace)
+	return len(o.Options.WatchNamespaces) == 0 || slices.Contains(o.Options.WatchNamespaces, namespace)
 }
 
 // Operators returns the installed controllers.
@@ -73,26 +74,32 @@ func (s *Session) Operators(ctx context.Context) ([]Operator, error) {
 
 	var operators []Operator
 	for _, d := range list.Items {
-		operator := Operator{
+		args := podspec.Container(d.Spec.Template.Spec.Containers, controllerContainer).Args
+		operators = append(operators, Operator{
 			Name:      d.Labels["app.kubernetes.io/name"],
 			Namespace: d.Namespace,
 			Version:   d.Labels["app.kubernetes.io/version"],
 			Available: d.Status.AvailableReplicas > 0,
 			Replicas:  ptr.Deref(d.Spec.Replicas, 1),
-			Args:      podspec.Container(d.Spec.Template.Spec.Containers, controllerContainer).Args,
-			Flags:     map[string]string{},
-		}
-
-		for _, arg := range operator.Args {
-			name, value, hasValue := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-			if !hasValue {
-				value = "true"
-			}
-			operator.Flags[name] = value
-		}
-		operators = append(operators, operator)
+			Args:      args,
+			Options:   sharedOptions(args),
+		})
 	}
 	return operators, nil
+}
+
+// sharedOptions skips the flags of a single controller, and so also works for another version of it.
+func sharedOptions(args []string) (options manager.Options) {
+	var shared flag.FlagSet
+	options.Bind(&shared, "")
+	options.BindOwnerID(&shared)
+	options.OwnerID = ""
+
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	flags.ParseErrorsAllowlist.UnknownFlags = true
+	flags.AddGoFlagSet(&shared)
+	_ = flags.Parse(args) // a controller with an invalid value does not start
+	return options
 }
 
 // FindOperator returns the named controller that watches the namespace, and whether there is one.
@@ -105,7 +112,7 @@ func FindOperator(operators []Operator, name, namespace string) (Operator, bool)
 func (s *Session) OwnerID(ctx context.Context, name, namespace string) owner.ID {
 	operators, _ := s.Operators(ctx)
 	operator, _ := FindOperator(operators, name, namespace)
-	return cmp.Or(owner.ID(operator.Flags["owner-id"]), s.FallbackOwnerID)
+	return cmp.Or(operator.Options.OwnerID, s.FallbackOwnerID)
 }
 
 var discardEvents = events.Recorder{Events: &clientevents.FakeRecorder{}}

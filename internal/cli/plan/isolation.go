@@ -45,10 +45,12 @@ func (p Planner) describeIsolation(ctx context.Context, object client.Object) st
 		return ""
 	}
 
-	operators, _ := p.Session.Operators(ctx) // the cluster's preview reports an error
+	// The cluster's preview reports the errors of both calls.
+	operators, _ := p.Session.Operators(ctx)
 	operator, _ := kube.FindOperator(operators, natscontroller.Owner, cluster.Namespace)
+	program, _ := natscontroller.NewProgram(operator.Args)
 	reader := overlay{Client: p.Session, commit: p.commit}
-	result, err := isolation.Read(ctx, reader, cluster, nil, operator.Flags[isolation.Flag] == "true")
+	result, err := isolation.Read(ctx, reader, cluster, nil, program.Clusters.AssumeDefaultDeny)
 	if err != nil {
 		p.Warn("the operator makes a check that this prediction leaves out: " + err.Error())
 	}

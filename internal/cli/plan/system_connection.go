@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -17,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
+	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/resources/auth/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
 )
@@ -61,7 +61,12 @@ func (p Planner) checkSystemConnection(ctx context.Context, operator *natsauth.N
 	if !isNamed {
 		controllers, _ := p.Session.Operators(ctx)
 		controller, isKnown := kube.FindOperator(controllers, kube.AuthController, operator.Namespace)
-		id.Namespace, id.Name, _ = strings.Cut(controller.Flags["system-connection"], "/")
+		program, err := authcontroller.NewProgram(controller.Args)
+		if err != nil {
+			return unknownSettings(controller, err)
+		}
+
+		id.ObjectKey = program.Auth.SystemConnection
 		switch {
 		case !isKnown && p.isConnectedByDefault(ctx, operator):
 			return nil

@@ -333,10 +333,14 @@ func (r *run) checkBudget(plan *takeover.Plan) {
 func (r *run) checkSurroundings(ctx context.Context, plan *takeover.Plan) error {
 	gitOpsErr := plan.CheckGitOps(ctx, r.Session, r.set)
 	operators, err := r.Session.Operators(ctx)
-	switch operator, _ := kube.FindOperator(operators, controller.Owner, r.set.Namespace); {
+	operator, _ := kube.FindOperator(operators, controller.Owner, r.set.Namespace)
+	program, flagsErr := controller.NewProgram(operator.Args)
+	switch {
 	case !operator.Available:
 		plan.Block("No Holdfast NATS operator is running for namespace %s. Install the chart holdfast-nats", r.set.Namespace)
-	case operator.Flags["store-check-image"] == "":
+	case flagsErr != nil:
+		plan.Block("Cannot read the operator's settings: %v. Use version %s of the plugin", flagsErr, operator.Version)
+	case program.Clusters.StoreCheckImage == "":
 		plan.Block("The operator's store check is off, so it cannot adopt the chart's volumes. Set cluster.storeCheck " +
 			"to true in the chart holdfast-nats")
 	}

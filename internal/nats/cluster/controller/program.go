@@ -19,7 +19,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/isolation"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
@@ -69,7 +68,7 @@ func NewProgram(args []string) (*Program, error) {
 	flags.StringVar(&r.ScrubImage, "scrub-image", "",
 		"this program's image, which verifies a server's files in a sidecar (default: no sidecar)")
 	flags.Func("service-mesh", "istio or linkerd, if the servers run in that mesh (default: none)", r.Mesh.Set)
-	flags.BoolVar(&r.AssumeDefaultDeny, isolation.Flag, false,
+	flags.BoolVar(&r.AssumeDefaultDeny, "assume-default-deny", false,
 		"open no listener to every peer, as if another NetworkPolicy selected the servers")
 	flags.BoolVar(&r.AllowGatewayWithoutTLS, "allow-gateway-without-tls", false,
 		"accept gateways without TLS, which have no authentication")

@@ -21,9 +21,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// Flag is the controller's flag that makes it treat every cluster as isolated.
-const Flag = "assume-default-deny"
-
 // NoTenantSeparation explains why peers without logins are not enough.
 const NoTenantSeparation = "Without logins, clientsFrom and other NetworkPolicies do not separate tenants: " +
 	"a NatsConnection in any namespace reaches the servers through the controllers."
@@ -32,14 +29,14 @@ const NoTenantSeparation = "Without logins, clientsFrom and other NetworkPolicie
 type Result struct {
 	// Policies has the sorted names of the other ingress policies that select a server.
 	Policies []string
-	// Assumed is the value of Flag.
+	// Assumed is true if the controller treats every cluster as isolated.
 	Assumed bool
 }
 
 // IsIsolated reports whether the cluster's policy must open no port to every peer.
 func (r Result) IsIsolated() bool { return r.Assumed || len(r.Policies) > 0 }
 
-// Read returns the isolation of the cluster's planned and existing servers. assumed is the value of Flag.
+// Read returns the isolation of the cluster's planned and existing servers. assumed becomes Result.Assumed.
 func Read(
 	ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers observe.Servers, assumed bool,
 ) (Result, error) {
