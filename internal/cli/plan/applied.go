@@ -28,8 +28,8 @@ func (a applied) Get(ctx context.Context, key client.ObjectKey, into client.Obje
 	switch into.(type) {
 	case *v1beta2.GarageCluster, *garagev1beta1.GarageKey, *natsauth.NatsOperator, *natsauth.NatsSystemAccount,
 		*natsauth.NatsAccount:
-		if planned := a.commit.objects[objectID{kind: reflect.TypeOf(into), ObjectKey: key}]; planned != nil {
-			reflect.ValueOf(into).Elem().Set(reflect.ValueOf(planned.DeepCopyObject()).Elem())
+		if planned := a.commit.find(key, into); planned != nil {
+			overwrite(into, planned)
 			if cluster, isCluster := into.(*v1beta2.GarageCluster); isCluster {
 				garageconnect.AssumeApplied(cluster)
 			}

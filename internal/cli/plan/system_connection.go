@@ -3,7 +3,6 @@ package plan
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -38,7 +37,8 @@ func (p Planner) previewSystemConnection(ctx context.Context, object client.Obje
 	case *natsauth.NatsAccount:
 		operator := &natsauth.NatsOperator{}
 		key := refs.View(object).Operator().ObjectKey
-		isPlanned, err := p.commit.getPlanned(ctx, key, operator)
+		isPlanned := p.commit.find(key, operator) != nil
+		err := committed{p.commit}.Get(ctx, key, operator)
 		if isPlanned || err != nil { // a tenant may not be allowed to read it
 			return nil
 		}
@@ -78,7 +78,7 @@ func (p Planner) checkSystemConnection(ctx context.Context, operator *natsauth.N
 	}
 
 	connection := &natsv1beta1.NatsConnection{}
-	_, err := p.commit.getPlanned(ctx, id.ObjectKey, connection)
+	err := committed{p.commit}.Get(ctx, id.ObjectKey, connection)
 	switch {
 	case apierrors.IsNotFound(err):
 		return lacks(preview.Blocked, id.String()+" does not exist")
@@ -115,7 +115,7 @@ func (p Planner) operatorOf(ctx context.Context, connection *natsv1beta1.NatsCon
 
 		target := refs.AccountTarget(&user, user.Spec.AccountRef)
 		account := refs.EmptyAccount(target.Kind)
-		if _, err := p.commit.getPlanned(ctx, target.ObjectKey, account); err == nil {
+		if err := (committed{p.commit}).Get(ctx, target.ObjectKey, account); err == nil {
 			return refs.View(account).Operator(), true
 		}
 	}
@@ -177,16 +177,6 @@ func (p Planner) mayPreload(ctx context.Context, account *natsauth.NatsAccount) 
 	return !refs.View(account).WasPushed() && slices.ContainsFunc(trusts, func(trust natsv1beta1.NatsAccountTrust) bool {
 		return slices.Contains(refs.Targets(&trust), refs.Of(account))
 	})
-}
-
-// getPlanned reads an object as it is after the commit, and reports whether the commit has it.
-func (c commit) getPlanned(ctx context.Context, key client.ObjectKey, into client.Object) (isPlanned bool, err error) {
-	planned, isPlanned := c.objects[objectID{kind: reflect.TypeOf(into), ObjectKey: key}]
-	if !isPlanned {
-		return false, c.live.Get(ctx, key, into)
-	}
-	reflect.ValueOf(into).Elem().Set(reflect.ValueOf(planned.DeepCopyObject()).Elem())
-	return true, nil
 }
 
 // allPlanned returns the commit's objects of one kind, in all namespaces.
