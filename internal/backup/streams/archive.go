@@ -50,7 +50,7 @@ type archive struct {
 	consumers int
 	// end is the last sequence of the snapshot itself, without messages that were added.
 	end uint64
-	// inventory has the counted messages until it reaches maxDetails spans, and newest is the latest of their times.
+	// inventory has the counted messages until it reaches maxDetails ranges, and newest is the latest of their times.
 	inventory inventory
 	newest    time.Time
 	// done is set by findDeadLetters.
@@ -80,14 +80,14 @@ func (a *archive) lacksMessages() bool { return a.messages < a.State.Msgs }
 
 // hasInventory reports whether the inventory is complete.
 func (a *archive) hasInventory() bool {
-	return !a.legacy && a.inventory.messages.count() == a.messages && a.inventory.tombstones.count() == a.tombstones
+	return !a.legacy && a.inventory.messages.Count() == a.messages && a.inventory.tombstones.Count() == a.tombstones
 }
 
 // countMessage counts a message, and leaves it readable. A tombstone is what remains of a deleted key or object.
 func (a *archive) countMessage(message *backup.Message) error {
 	a.messages++
 	if len(a.inventory.messages) <= maxDetails {
-		a.inventory.messages.add(message.Seq, message.Seq)
+		a.inventory.messages.Append(message.Seq, message.Seq)
 	}
 	if stored := time.Unix(0, message.Ts); stored.After(a.newest) {
 		a.newest = stored.UTC()
@@ -106,7 +106,7 @@ func (a *archive) countMessage(message *backup.Message) error {
 	}
 	a.tombstones++
 	if len(a.inventory.tombstones) <= maxDetails {
-		a.inventory.tombstones.add(message.Seq, message.Seq)
+		a.inventory.tombstones.Append(message.Seq, message.Seq)
 	}
 	return err
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/seqset"
 )
 
 // Messages never change, and a stream never uses a sequence twice. The server's list of the sequences that it has
@@ -145,7 +146,7 @@ type increment struct {
 	// kept has what remains of the previous copy, and pieces has its archives.
 	kept   inventory
 	pieces []repository.Piece
-	added  sequenceSet
+	added  seqset.Set
 	// messageBytes estimates the size of an added message.
 	messageBytes uint64
 }
@@ -160,7 +161,7 @@ func (s *capture) storeIncrement(ctx context.Context) error {
 	a := &archive{
 		description: description{Config: change.current.Config, State: state}, end: state.LastSeq,
 		inventory: change.kept, newest: s.base.Newest,
-		messages: change.kept.messages.count(), tombstones: change.kept.tombstones.count(),
+		messages: change.kept.messages.Count(), tombstones: change.kept.tombstones.Count(),
 	}
 	a.inherited = a.messages
 	s.archive = a
@@ -207,7 +208,7 @@ func (s *capture) plan(ctx context.Context) (change increment, err error) {
 	}
 
 	state = change.current.State
-	added := change.added.count()
+	added := change.added.Count()
 	growth := uint64(max(int64(state.Bytes)-s.base.Bytes, 0))
 	change.messageBytes = max(state.Bytes/state.Msgs, growth/max(added, 1), 1)
 	if added*(change.messageBytes+requestCost) >= state.Bytes {
@@ -232,18 +233,18 @@ func (s *capture) compareWithBase(ctx context.Context, change *increment) error 
 	live := liveSequences(*state)
 	state.Deleted = nil
 	state.Lost = nil
-	change.kept = inventory{messages: previous.messages.intersect(live), tombstones: previous.tombstones.intersect(live)}
-	change.added = live.between(s.base.Through, state.LastSeq)
+	change.kept = inventory{messages: previous.messages.Intersect(live), tombstones: previous.tombstones.Intersect(live)}
+	change.added = live.Within(s.base.Through+1, state.LastSeq)
 	if len(change.kept.messages) == 0 {
 		return errCheaper
 	}
 	// Another replica can have messages that the previous leader lacked.
-	if change.kept.messages.count()+change.added.count() != state.Msgs || state.LastSeq < s.base.Through {
+	if change.kept.messages.Count()+change.added.Count() != state.Msgs || state.LastSeq < s.base.Through {
 		return errDiverged
 	}
 
 	// A server that has lost the end of a stream uses those sequences again, for messages with later times.
-	newest, err := s.client.getMessage(ctx, s.scope.stream, object{"seq": change.kept.messages.last()})
+	newest, err := s.client.getMessage(ctx, s.scope.stream, object{"seq": change.kept.messages.Last()})
 	if err != nil {
 		return err
 	}
@@ -254,18 +255,18 @@ func (s *capture) compareWithBase(ctx context.Context, change *increment) error 
 }
 
 // neededPieces returns the archives of the previous copy that have one of the messages.
-func (s *capture) neededPieces(ctx context.Context, kept sequenceSet) ([]repository.Piece, error) {
+func (s *capture) neededPieces(ctx context.Context, kept seqset.Set) ([]repository.Piece, error) {
 	var needed []repository.Piece
 	var after, archived uint64
 	for _, piece := range append(slices.Clone(s.base.Pieces), s.base.Archive()) {
-		if len(kept.between(after, piece.Through)) > 0 {
+		if len(kept.Within(after+1, piece.Through)) > 0 {
 			needed = append(needed, piece)
 			archived += piece.Messages
 		}
 		after = piece.Through
 	}
 
-	isMostlyRemoved := archived > 2*kept.count() // a restore would download more than twice what it needs
+	isMostlyRemoved := archived > 2*kept.Count() // a restore would download more than twice what it needs
 	if isMostlyRemoved || len(needed) > maxPieces {
 		return nil, errCheaper
 	}
@@ -350,7 +351,7 @@ func (c *Client) readMessages(ctx context.Context, stream string, change increme
 	replies := make(chan chan reply, min(maxRequests, requestedBytes/change.messageBytes))
 	go func() {
 		defer close(replies)
-		for sequence := range change.added.all() {
+		for sequence := range change.added.All() {
 			next := make(chan reply, 1)
 			select {
 			case replies <- next:
@@ -403,9 +404,9 @@ func (a *archive) mayDisplace(after api.StreamState, through uint64) uint64 {
 		return 0
 	}
 	live := liveSequences(after)
-	if live.count() != after.Msgs { // the server has not listed its gaps
+	if live.Count() != after.Msgs { // the server has not listed its gaps
 		return a.appended
 	}
-	remaining := a.inventory.messages.between(0, through).intersect(live).count()
+	remaining := a.inventory.messages.Within(1, through).Intersect(live).Count()
 	return min(a.appended, a.inherited-remaining)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/seqset"
 )
 
 // openPieces is the number of pieces that are requested at a time, which hides the distance to the destination.
@@ -76,7 +77,7 @@ func (c chain) readPieces(ctx context.Context, visit visitor) error {
 		if piece.Through <= after || ctx.Err() != nil {
 			continue
 		}
-		wanted := listed.messages.between(after, piece.Through)
+		wanted := listed.messages.Within(after+1, piece.Through)
 		turn := previous
 		done := make(chan struct{})
 		group.Go(func() error {
@@ -97,10 +98,10 @@ func (c chain) readPieces(ctx context.Context, visit visitor) error {
 
 // readPiece opens a piece, and visits the wanted messages once turn is closed.
 func (c chain) readPiece(
-	ctx context.Context, piece repository.Piece, wanted sequenceSet, turn <-chan struct{}, visit visitor,
+	ctx context.Context, piece repository.Piece, wanted seqset.Set, turn <-chan struct{}, visit visitor,
 ) error {
 	name := c.item.Path(piece.Run, piece.File)
-	lacking := wanted.count()
+	lacking := wanted.Count()
 	err := c.repo.Stream(ctx, name, piece.Digest, func(from io.Reader) error {
 		select {
 		case <-turn:
@@ -108,7 +109,7 @@ func (c chain) readPiece(
 			return ctx.Err()
 		}
 		return walk(from, func(entry backup.Item) error {
-			if m, isMessage := entry.(*backup.Message); isMessage && wanted.has(m.Seq) {
+			if m, isMessage := entry.(*backup.Message); isMessage && wanted.Has(m.Seq) {
 				lacking--
 				return visit(m)
 			}

@@ -108,7 +108,7 @@ func (l *KeyLister) latest(ctx context.Context, item repository.Item) (latest ma
 
 		pieces[piece.Run] = revisions
 		for i, found := range revisions {
-			if piece.Run == item.StoredIn || found.sequence <= piece.Through && listed.messages.has(found.sequence) {
+			if piece.Run == item.StoredIn || found.sequence <= piece.Through && listed.messages.Has(found.sequence) {
 				latest[found.key] = &revisions[i]
 			}
 		}

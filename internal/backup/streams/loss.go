@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/seqset"
 )
 
 // A server reports lost messages only together with a list of all deleted sequences, of about ten bytes each.
@@ -137,7 +138,7 @@ func (a *archive) recordLoss(after *description, item *repository.Item, base rep
 	}
 
 	if len(lost) == 0 {
-		gaps := lists.Map(a.inventory.messages, func(part span) uint64 { return part.last + 1 })
+		gaps := lists.Map(a.inventory.messages, func(part seqset.Range) uint64 { return part.Last + 1 })
 		lost = slices.DeleteFunc(gaps, func(sequence uint64) bool {
 			_, isDeleted := slices.BinarySearch(after.State.Deleted, sequence)
 			return isDeleted || sequence > a.end

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/seqset"
 )
 
 const (
@@ -51,7 +52,7 @@ type subjectHistory struct {
 type sizedMessage struct{ sequence, size uint64 }
 
 type chunkList struct {
-	sequences sequenceSet
+	sequences seqset.Set
 	size      uint64
 }
 
@@ -152,7 +153,7 @@ func (p *replay) countObject(m *backup.Message, size uint64) error {
 		if p.chunks[subject[3]] == nil {
 			p.chunks[subject[3]] = &chunkList{}
 		}
-		p.chunks[subject[3]].sequences.add(m.Seq, m.Seq)
+		p.chunks[subject[3]].sequences.Append(m.Seq, m.Seq)
 		p.chunks[subject[3]].size += size
 		return nil
 	}
@@ -182,10 +183,10 @@ func (p *replay) removeReplaced() {
 		if p.isReferenced[id] {
 			continue
 		}
-		for sequence := range chunks.sequences.all() {
+		for sequence := range chunks.sequences.All() {
 			p.removed[sequence] = true
 		}
-		p.state.Msgs -= chunks.sequences.count()
+		p.state.Msgs -= chunks.sequences.Count()
 		p.state.Bytes -= chunks.size
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"iter"
 	"slices"
 	"sort"
 	"strconv"
@@ -32,7 +33,7 @@ func (r Range) Span(other Range) Range {
 	return Range{First: min(cmp.Or(r.First, other.First), cmp.Or(other.First, r.First)), Last: max(r.Last, other.Last)}
 }
 
-// A Set has ascending ranges that do not touch. No method modifies it.
+// A Set has ascending ranges that do not touch. Only Append modifies it.
 type Set []Range
 
 // Between returns the sequences from first to last. It is empty if last is lower.
@@ -41,6 +42,34 @@ func Between(first, last uint64) Set {
 		return nil
 	}
 	return Set{{First: first, Last: last}}
+}
+
+// Append adds the sequences from first to last, if there are any. They must follow all others.
+func (s *Set) Append(first, last uint64) {
+	if r := (Range{First: first, Last: last}); first <= last && !extend(*s, r) {
+		*s = append(*s, r)
+	}
+}
+
+// Last returns the highest sequence, or 0 for an empty set.
+func (s Set) Last() uint64 {
+	if len(s) == 0 {
+		return 0
+	}
+	return s[len(s)-1].Last
+}
+
+// All returns the sequences in ascending order.
+func (s Set) All() iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		for _, r := range s {
+			for sequence := r.First; sequence <= r.Last; sequence++ {
+				if !yield(sequence) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // String lists the first few ranges.
@@ -67,7 +96,10 @@ func (s Set) from(sequence uint64) Set {
 
 // Within returns the part of the set from first to last.
 func (s Set) Within(first, last uint64) (part Set) {
-	for _, r := range s {
+	for _, r := range s.from(first) {
+		if r.First > last {
+			break
+		}
 		part = append(part, Between(max(r.First, first), min(r.Last, last))...)
 	}
 	return part

@@ -25,11 +25,14 @@ func TestSetsBehaveLikeBitMasks(t *testing.T) {
 		b := fromBits(y)
 
 		for name, holds := range map[string]bool{
-			"Union":   slices.Equal(a.Union(b), fromBits(x|y)),
-			"Without": slices.Equal(a.Without(b), fromBits(x&^y)),
-			"Within":  slices.Equal(a.Within(8, 15), fromBits(x&0xff00)),
-			"Count":   a.Count() == uint64(bits.OnesCount64(x)),
-			"Has":     a.Has(4) == (x&16 != 0),
+			"Union":     slices.Equal(a.Union(b), fromBits(x|y)),
+			"Without":   slices.Equal(a.Without(b), fromBits(x&^y)),
+			"Within":    slices.Equal(a.Within(8, 15), fromBits(x&0xff00)),
+			"Intersect": slices.Equal(a.Intersect(b), fromBits(x&y)),
+			"All":       len(slices.Collect(a.All())) == bits.OnesCount64(x),
+			"Last":      a.Last() == uint64(bits.Len64(x)-1),
+			"Count":     a.Count() == uint64(bits.OnesCount64(x)),
+			"Has":       a.Has(4) == (x&16 != 0),
 		} {
 			if !holds {
 				t.Fatalf("%s is wrong for %b and %b", name, x, y)
