@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/retention"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // prune applies the retention rules. It reports the remaining runs and copies even if that fails.
@@ -98,18 +99,23 @@ func (a *agent) report(ctx context.Context, copies []*repository.Copy) error {
 
 // readSettings adds the settings to the copies of buckets.
 func (a *agent) readSettings(ctx context.Context, copies []*repository.Copy) error {
+	buckets := lists.Filter(copies, func(c *repository.Copy) bool { return c.Kind == task.Bucket })
+	return a.readRecords(ctx, buckets, func(c *repository.Copy, record repository.Item) { c.Settings = record.Settings })
+}
+
+// readRecords passes each copy's record to use, concurrently. A damaged record fails only the restore of its item.
+func (a *agent) readRecords(
+	ctx context.Context, copies []*repository.Copy, use func(*repository.Copy, repository.Item),
+) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(repository.Transfers)
 	for _, c := range copies {
-		if c.Kind != task.Bucket {
-			continue
-		}
 		group.Go(func() error {
 			record, err := a.repo.Record(ctx, c.Item)
-			if failure.Reason(err) == task.DestinationFailed { // a damaged record fails only the restore of its bucket
+			if failure.Reason(err) == task.DestinationFailed {
 				return err
 			}
-			c.Settings = record.Settings
+			use(c, record)
 			return nil
 		})
 	}

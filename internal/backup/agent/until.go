@@ -6,12 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/retention"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // dateCopies sets Taken for each item's last copy whose run began before the task's Moment, because that run may have
@@ -21,22 +19,8 @@ func (a *agent) dateCopies(ctx context.Context, catalog repository.Catalog) erro
 		return run.Started.After(a.Moment)
 	})
 
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(repository.Transfers)
-	for _, c := range begun.Latest() {
-		if !c.Taken.IsZero() {
-			continue
-		}
-		group.Go(func() error {
-			record, err := a.repo.Record(ctx, c.Item)
-			if failure.Reason(err) == task.DestinationFailed { // a damaged record fails only the restore of its item
-				return err
-			}
-			c.Taken = record.Finished
-			return nil
-		})
-	}
-	return group.Wait()
+	undated := lists.Filter(begun.Latest(), func(c *repository.Copy) bool { return c.Taken.IsZero() })
+	return a.readRecords(ctx, undated, func(c *repository.Copy, record repository.Item) { c.Taken = record.Finished })
 }
 
 // chooseAsOf is like choose, for the copies from before the task's Moment. A stream also gets the later runs that have
