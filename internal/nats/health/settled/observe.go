@@ -8,8 +8,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"k8s.io/client-go/util/workqueue"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -75,17 +76,9 @@ func (r reader) withHealth() reader {
 
 func (r reader) observe(ctx context.Context, targets []Target) Observation {
 	o := Observation{JetStream: r.jetstream, Servers: make([]Server, len(targets))}
-	slots := make(chan struct{}, maxConcurrent)
-	var all sync.WaitGroup
-	for i, target := range targets {
-		all.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			o.Servers[i] = r.observeServer(ctx, target)
-		})
-	}
-
-	all.Wait()
+	workqueue.ParallelizeUntil(context.WithoutCancel(ctx), maxConcurrent, len(targets), func(i int) {
+		o.Servers[i] = r.observeServer(ctx, targets[i])
+	})
 	o.RemoteMeta = r.readRemoteMeta(ctx, o)
 	return o
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/jwt/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/workqueue"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -76,25 +77,15 @@ const maxQueries = 8
 func queryAll[T any](
 	ctx context.Context, targets []settled.Target, query func(context.Context, string) (T, error),
 ) []T {
-	var (
-		replies []T
-		mu      sync.Mutex
-		all     sync.WaitGroup
-	)
-	slots := make(chan struct{}, maxQueries)
-	for _, target := range targets {
-		all.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			if reply, err := query(ctx, target.At); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				replies = append(replies, reply)
-			}
-		})
-	}
-
-	all.Wait()
+	var replies []T
+	var mu sync.Mutex
+	workqueue.ParallelizeUntil(ctx, maxQueries, len(targets), func(i int) {
+		if reply, err := query(ctx, targets[i].At); err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			replies = append(replies, reply)
+		}
+	})
 	return replies
 }
 
