@@ -21,7 +21,7 @@ func ConsumerUpdate(consumer, stream *jsapi.Info, desired config.Config) (effect
 		unprocessed[i].UpperBound = unprocessed[i].Count != nil
 	}
 
-	if len(unprocessed) > 0 && !Covers(filters(desired), filters(current)) {
+	if len(unprocessed) > 0 && !Covers(jsapi.FiltersOf(desired), jsapi.FiltersOf(current)) {
 		effect = Effect{Fields: changed(current, desired, "filter_subject", "filter_subjects"), Loss: unprocessed}
 	}
 
@@ -128,21 +128,10 @@ func Unprocessed(consumer, stream *jsapi.Info) loss.Loss {
 	return messages(stream, bound{count: consumer.Pending + consumer.AckPending + consumer.Redelivered})
 }
 
-// filters returns the subjects that a consumer selects.
-func filters(consumer config.Config) []string {
-	if list := consumer.Texts("filter_subjects"); len(list) > 0 {
-		return list
-	}
-	if one := consumer.Text("filter_subject"); one != "" {
-		return []string{one}
-	}
-	return []string{">"}
-}
-
 // AddsInterest reports whether a consumer is to select a subject that it does not select now. current is nil for a new
 // consumer.
 func AddsInterest(current, desired config.Config) bool {
-	return current == nil || !Covers(filters(current), filters(desired))
+	return current == nil || !Covers(jsapi.FiltersOf(current), jsapi.FiltersOf(desired))
 }
 
 // Covers reports whether each of the subjects is a subset of one of the patterns.

@@ -214,17 +214,18 @@ func (r Request) explainSubject(subject string, streams []jsapi.Info) Error {
 
 // AddsSubjects reports whether a consumer is new, or is to select a subject that it does not select now.
 func (r Request) AddsSubjects() bool {
-	return r.Current == nil || !lists.All(filtersOf(r.Config), r.isSelected)
+	return r.Current == nil || !lists.All(jsapi.FiltersOf(r.Config), r.isSelected)
 }
 
 func (r Request) isSelected(subject string) bool {
-	return slices.ContainsFunc(filtersOf(r.Current), func(old string) bool { return wildcard.Covers(old, subject) })
+	covers := func(old string) bool { return wildcard.Covers(old, subject) }
+	return slices.ContainsFunc(jsapi.FiltersOf(r.Current), covers)
 }
 
 // AddsStoredSubjects reports whether an update selects messages that the stream may already have, and that the consumer
 // does not select now.
 func (r Request) AddsStoredSubjects(ctx context.Context) (bool, error) {
-	for _, filter := range filtersOf(r.Config) {
+	for _, filter := range jsapi.FiltersOf(r.Config) {
 		if r.isSelected(filter) {
 			continue
 		}
@@ -325,8 +326,8 @@ func (r Request) CheckAckLimit(ctx context.Context) error {
 }
 
 func sharesSubjects(a, b config.Config) bool {
-	return slices.ContainsFunc(filtersOf(a), func(own string) bool {
-		return slices.ContainsFunc(filtersOf(b), func(other string) bool { return wildcard.Overlap(own, other) })
+	return slices.ContainsFunc(jsapi.FiltersOf(a), func(own string) bool {
+		return slices.ContainsFunc(jsapi.FiltersOf(b), func(other string) bool { return wildcard.Overlap(own, other) })
 	})
 }
 
@@ -347,16 +348,6 @@ func (r Request) describeOverlap(others []*jsapi.Info) Error {
 	return Error{Cause: cause, IsRetained: true, Remedies: []wait.Remedy{
 		r.adoption(retained), remove.Discarding(loss.Whole("consumer", retained)),
 	}}
-}
-
-func filtersOf(consumer config.Config) []string {
-	if single := consumer.Text("filter_subject"); single != "" {
-		return []string{single}
-	}
-	if several := consumer.Texts("filter_subjects"); len(several) > 0 {
-		return several
-	}
-	return []string{">"}
 }
 
 func (r Request) consumerReplicas(ctx context.Context, _ *jswire.Error) (cause, advice string) {
