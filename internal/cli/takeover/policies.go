@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -9,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
@@ -16,6 +18,34 @@ import (
 func Matches(selector *metav1.LabelSelector, set map[string]string) bool {
 	parsed, err := metav1.LabelSelectorAsSelector(selector)
 	return err == nil && parsed.Matches(labels.Set(set))
+}
+
+// FollowLabels gives the next labels to each selector of the scheduling rules for which lost is true.
+func FollowLabels(
+	affinity *corev1.Affinity, spread []corev1.TopologySpreadConstraint,
+	lost func(*metav1.LabelSelector) bool, next map[string]string,
+) {
+	var selectors []*metav1.LabelSelector
+	all := ptr.Deref(affinity, corev1.Affinity{})
+	attracting := ptr.Deref(all.PodAffinity, corev1.PodAffinity{})
+	repelling := corev1.PodAffinity(ptr.Deref(all.PodAntiAffinity, corev1.PodAntiAffinity{}))
+	for _, rules := range []corev1.PodAffinity{attracting, repelling} {
+		for _, term := range rules.RequiredDuringSchedulingIgnoredDuringExecution {
+			selectors = append(selectors, term.LabelSelector)
+		}
+		for _, term := range rules.PreferredDuringSchedulingIgnoredDuringExecution {
+			selectors = append(selectors, term.PodAffinityTerm.LabelSelector)
+		}
+	}
+
+	for _, constraint := range spread {
+		selectors = append(selectors, constraint.LabelSelector)
+	}
+	for _, selector := range selectors {
+		if lost(selector) {
+			*selector = metav1.LabelSelector{MatchLabels: maps.Clone(next)}
+		}
+	}
 }
 
 // LostPolicies returns the NetworkPolicies of all namespaces that select Pods in namespace, as their subject or as a

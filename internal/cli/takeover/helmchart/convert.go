@@ -138,7 +138,8 @@ func (c *conversion) convertPod() {
 	if len(garage.Resources.Limits)+len(garage.Resources.Requests) > 0 {
 		c.spec.Storage.Resources = &garage.Resources
 	}
-	c.followLabels()
+	takeover.FollowLabels(c.spec.Storage.Affinity, c.spec.Storage.TopologySpreadConstraints,
+		c.stopsMatching, render.SelectNodes(c.set.Name))
 	c.rejectOtherPodFields()
 }
 
@@ -149,31 +150,6 @@ func pinImage(image string, pod *corev1.Pod) string {
 		ref.Digest = imageref.Parse(deref(pods.Container(pod, render.ContainerGarage)).ImageID).Digest
 	}
 	return ref.String()
-}
-
-// followLabels makes the scheduling rules that select the Garage Pods select them under their new labels.
-func (c *conversion) followLabels() {
-	var selectors []*metav1.LabelSelector
-	affinity := deref(c.spec.Storage.Affinity)
-	attracting := deref(affinity.PodAffinity)
-	repelling := corev1.PodAffinity(deref(affinity.PodAntiAffinity))
-	for _, rules := range []corev1.PodAffinity{attracting, repelling} {
-		for _, term := range rules.RequiredDuringSchedulingIgnoredDuringExecution {
-			selectors = append(selectors, term.LabelSelector)
-		}
-		for _, term := range rules.PreferredDuringSchedulingIgnoredDuringExecution {
-			selectors = append(selectors, term.PodAffinityTerm.LabelSelector)
-		}
-	}
-
-	for _, constraint := range c.spec.Storage.TopologySpreadConstraints {
-		selectors = append(selectors, constraint.LabelSelector)
-	}
-	for _, selector := range selectors {
-		if c.stopsMatching(selector) {
-			*selector = metav1.LabelSelector{MatchLabels: render.SelectNodes(c.set.Name)}
-		}
-	}
 }
 
 // The fields that the takeover converts or can ignore, in the form that otherFields takes.

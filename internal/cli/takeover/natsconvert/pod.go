@@ -95,7 +95,7 @@ func (c *conversion) convertPod() {
 
 	c.keepUser(pod)
 	c.convertVolumes(pod)
-	c.followLabels(pod)
+	takeover.FollowLabels(pod.Affinity, pod.TopologySpreadConstraints, c.stopsMatching, c.selectServers())
 	c.spec.PodTemplate.Spec = patchOf(pod)
 }
 
@@ -189,31 +189,6 @@ func (c *conversion) convertVolumes(pod *corev1.PodSpec) {
 	pod.Volumes = slices.DeleteFunc(pod.Volumes, func(volume corev1.Volume) bool {
 		return !mounted[volume.Name] || volume.Name == volumeConfig || volume.Name == volumePID
 	})
-}
-
-// followLabels makes the scheduling rules that select the servers select them under their new labels.
-func (c *conversion) followLabels(pod *corev1.PodSpec) {
-	var selectors []*metav1.LabelSelector
-	affinity := deref(pod.Affinity)
-	attracting := deref(affinity.PodAffinity)
-	repelling := corev1.PodAffinity(deref(affinity.PodAntiAffinity))
-	for _, rules := range []corev1.PodAffinity{attracting, repelling} {
-		for _, term := range rules.RequiredDuringSchedulingIgnoredDuringExecution {
-			selectors = append(selectors, term.LabelSelector)
-		}
-		for _, term := range rules.PreferredDuringSchedulingIgnoredDuringExecution {
-			selectors = append(selectors, term.PodAffinityTerm.LabelSelector)
-		}
-	}
-
-	for _, constraint := range pod.TopologySpreadConstraints {
-		selectors = append(selectors, constraint.LabelSelector)
-	}
-	for _, selector := range selectors {
-		if c.stopsMatching(selector) {
-			*selector = metav1.LabelSelector{MatchLabels: c.selectServers()}
-		}
-	}
 }
 
 // defaults are the values that the API server gives to the fields of a Pod or container.
