@@ -21,7 +21,7 @@ import (
 func appliedFields(live client.Object, owner string) (*fieldpath.Set, error) {
 	for _, entry := range live.GetManagedFields() {
 		if entry.Manager == owner && entry.Operation == metav1.ManagedFieldsOperationApply {
-			return fields(entry)
+			return Fields(entry)
 		}
 	}
 	return nil, nil
@@ -38,7 +38,7 @@ func renderedFields(live client.Object, owner string) (*fieldpath.Set, error) {
 		if entry.Manager != owner {
 			continue
 		}
-		created, err := fields(entry)
+		created, err := Fields(entry)
 		if err != nil {
 			return nil, err
 		}
@@ -60,20 +60,21 @@ func OwnedBy(manager string, live client.Object, path ...string) bool {
 		if entry.Manager != manager || entry.Subresource != "" {
 			continue
 		}
-		if set, err := fields(entry); err == nil && set.Has(at) {
+		if set, err := Fields(entry); err == nil && set.Has(at) {
 			return true
 		}
 	}
 	return false
 }
 
-func fields(entry metav1.ManagedFieldsEntry) (*fieldpath.Set, error) {
+// Fields returns the fields that a manager owns. The set is never nil.
+func Fields(entry metav1.ManagedFieldsEntry) (*fieldpath.Set, error) {
 	set := &fieldpath.Set{}
 	if entry.FieldsV1 == nil {
 		return set, nil
 	}
 	if err := set.FromJSON(entry.FieldsV1.GetRawReader()); err != nil {
-		return nil, fmt.Errorf("managed fields of %s: %w", entry.Manager, err)
+		return set, fmt.Errorf("managed fields of %s: %w", entry.Manager, err)
 	}
 	return set, nil
 }
@@ -162,7 +163,7 @@ func conversionPatch(live client.Object, owner string) ([]byte, error) {
 			continue
 		}
 
-		created, err := fields(other)
+		created, err := Fields(other)
 		if err != nil {
 			return nil, err
 		}

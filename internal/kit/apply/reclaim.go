@@ -119,7 +119,7 @@ func (a *Applier) inheritSpec(object client.Object) {
 	)
 
 	for i, entry := range entries {
-		all, err := fields(entry)
+		all, err := Fields(entry)
 		if err != nil || !all.Has(digest) {
 			continue
 		}

@@ -16,7 +16,7 @@ func (a *Applier) Inherited(resource, live client.Object) bool {
 	reference := fieldpath.MakePathOrDie("metadata", "ownerReferences",
 		fieldpath.KeyByFields("uid", string(resource.GetUID())))
 	return !slices.ContainsFunc(live.GetManagedFields(), func(entry metav1.ManagedFieldsEntry) bool {
-		set, err := fields(entry)
+		set, err := Fields(entry)
 		return entry.Manager == a.Owner && err == nil && set.Has(reference)
 	})
 }
@@ -64,7 +64,7 @@ func (a *Applier) Intact(live client.Object, section, key string) bool {
 	}
 	digest := fieldpath.MakePathOrDie("metadata", "annotations", a.DigestAnnotation)
 	return slices.ContainsFunc(live.GetManagedFields(), func(entry metav1.ManagedFieldsEntry) bool {
-		set, err := fields(entry)
+		set, err := Fields(entry)
 		return err == nil && set.Has(digest) && set.Has(fieldpath.MakePathOrDie(section, key))
 	})
 }

@@ -76,7 +76,7 @@ func (c Canceller) IsRequested(object client.Object) bool {
 // appliesManifest reports whether a field manager applies the spec, on the server side or as kubectl's client side
 // does. A patch or an edit does not count.
 func appliesManifest(entry metav1.ManagedFieldsEntry) bool {
-	set := fieldsOf(entry)
+	set, _ := apply.Fields(entry) // the API server has encoded it
 	if entry.Operation == metav1.ManagedFieldsOperationApply {
 		return countSpecFields(set) > 0
 	}
@@ -90,14 +90,6 @@ func TrimManagedFields(cached any) (any, error) {
 		object.SetManagedFields(nil)
 	}
 	return cached, nil
-}
-
-func fieldsOf(entry metav1.ManagedFieldsEntry) *fieldpath.Set {
-	set := &fieldpath.Set{}
-	if entry.FieldsV1 != nil {
-		_ = set.FromJSON(entry.FieldsV1.GetRawReader()) // the API server has encoded it
-	}
-	return set
 }
 
 func countSpecFields(set *fieldpath.Set) int {
@@ -120,7 +112,7 @@ func handToApplier(entries []metav1.ManagedFieldsEntry) []metav1.ManagedFieldsEn
 		if entry.Operation != metav1.ManagedFieldsOperationApply {
 			continue
 		}
-		set := fieldsOf(entry)
+		set, _ := apply.Fields(entry) // the API server has encoded it
 		if size := countSpecFields(set); size > most {
 			applier = &entries[i]
 			owned = set

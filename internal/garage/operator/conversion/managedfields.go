@@ -64,7 +64,7 @@ func isV1beta1(entry metav1.ManagedFieldsEntry) bool {
 func convertManagedFields(cluster *v1beta2.GarageCluster) ([]metav1.ManagedFieldsEntry, error) {
 	var entries []metav1.ManagedFieldsEntry
 	for _, entry := range cluster.ManagedFields {
-		owned, err := ownedFields(entry)
+		owned, err := apply.Fields(entry)
 		if err != nil {
 			return nil, err
 		}
@@ -79,7 +79,7 @@ func convertManagedFields(cluster *v1beta2.GarageCluster) ([]metav1.ManagedField
 				other.Subresource == entry.Subresource
 		})
 		if i >= 0 {
-			earlier, err := ownedFields(entries[i])
+			earlier, err := apply.Fields(entries[i])
 			if err != nil {
 				return nil, err
 			}
@@ -95,14 +95,6 @@ func convertManagedFields(cluster *v1beta2.GarageCluster) ([]metav1.ManagedField
 		entries = append(entries, entry)
 	}
 	return entries, nil
-}
-
-func ownedFields(entry metav1.ManagedFieldsEntry) (*fieldpath.Set, error) {
-	owned := fieldpath.NewSet()
-	if entry.FieldsV1 == nil {
-		return owned, nil
-	}
-	return owned, owned.FromJSON(entry.FieldsV1.GetRawReader())
 }
 
 // convertPaths moves v1beta1 paths below spec.storage, or below spec.gateway for edge gateways.
