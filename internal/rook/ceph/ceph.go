@@ -134,12 +134,6 @@ func (c Client) Usage(ctx context.Context, id int) (Usage, error) {
 	return Usage{}, fmt.Errorf("ceph osd df does not list %s", Name(id))
 }
 
-// UncleanPGs returns the number of placement groups in the cluster that are not active and clean.
-func (c Client) UncleanPGs(ctx context.Context) (int, error) {
-	recovery, err := c.Recovery(ctx)
-	return recovery.Unclean, err
-}
-
 // Recovery is the state of data movement in the whole cluster.
 type Recovery struct {
 	// Unclean counts the placement groups that are not active and clean.

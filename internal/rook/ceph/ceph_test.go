@@ -34,7 +34,7 @@ func TestParsesRecordedOutput(t *testing.T) {
 	g.Expect(recorded("safe").SafeToDestroy(ctx, 1)).To(gomega.BeTrue())
 	g.Expect(recorded("safe").SafeToDestroy(ctx, 2)).To(gomega.BeFalse())
 	g.Expect(recorded("not-safe").SafeToDestroy(ctx, 1)).To(gomega.BeFalse())
-	g.Expect(recorded("pg-stat").UncleanPGs(ctx)).To(gomega.BeZero())
+	g.Expect(recorded("pg-stat").Recovery(ctx)).To(gomega.HaveField("Unclean", 0))
 	g.Expect(recorded("osd-df").Usage(ctx, 1)).To(
 		gomega.Equal(ceph.Usage{ID: 1, Class: "hdd", Weight: 0.005889892578125, PGs: 6, Reweight: 1}))
 	g.Expect(recorded("osd-metadata").Metadata(ctx, 1)).To(
@@ -45,7 +45,7 @@ func TestParsesRecordedOutput(t *testing.T) {
 func TestScrubbingPGsAreClean(t *testing.T) {
 	client := printing(`{"pg_summary":{"num_pg_by_state":[
 		{"name":"active+clean+scrubbing","num":1},{"name":"active+remapped+backfilling","num":2}]}}`)
-	gomega.NewWithT(t).Expect(client.UncleanPGs(t.Context())).To(gomega.Equal(2))
+	gomega.NewWithT(t).Expect(client.Recovery(t.Context())).To(gomega.HaveField("Unclean", 2))
 }
 
 func TestIncompleteOSDMapIsAnError(t *testing.T) {

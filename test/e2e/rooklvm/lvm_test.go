@@ -292,8 +292,8 @@ func waitHealthy(t *testing.T) {
 		if status.OSDMap.Up != len(osds) || status.OSDMap.In != len(osds) {
 			return false
 		}
-		unclean, err := cli.UncleanPGs(t.Context())
-		return err == nil && unclean == 0
+		recovery, err := cli.Recovery(t.Context())
+		return err == nil && recovery.Unclean == 0
 	})
 }
 

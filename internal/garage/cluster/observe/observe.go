@@ -228,22 +228,12 @@ type Nodes []Node
 
 // Get returns the node with the given name and whether it exists.
 func (n Nodes) Get(name string) (Node, bool) {
-	for _, node := range n {
-		if node.Name() == name {
-			return node, true
-		}
-	}
-	return Node{}, false
+	return lists.Lookup(n, func(node Node) bool { return node.Name() == name })
 }
 
 // WithID returns the first node with the given recorded ID and whether one exists.
 func (n Nodes) WithID(id adminapi.NodeID) (Node, bool) {
-	for _, node := range n {
-		if RecordedID(node.GarageNode) == id {
-			return node, true
-		}
-	}
-	return Node{}, false
+	return lists.Lookup(n, func(node Node) bool { return RecordedID(node.GarageNode) == id })
 }
 
 // Read returns the GarageNodes that reference the cluster, with their workloads, Pods and PVCs. It lists each kind

@@ -2,7 +2,6 @@ package render
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -92,20 +91,6 @@ func rawJetStreamAccounts(value any) map[string]v1beta1.AccountJetStream {
 		}
 	}
 	return found
-}
-
-// UnmanagedJetStreamAccounts is like JetStreamAccounts for a spec without staticAuth. It returns nil if JWTs or a
-// Secret may define the accounts.
-func UnmanagedJetStreamAccounts(spec v1beta1.NatsClusterSpec) map[string]v1beta1.AccountJetStream {
-	if spec.Auth != nil || spec.ExtraConfig.SecretKeyRef.Name != "" {
-		return nil
-	}
-
-	var inline object
-	if raw := spec.ExtraConfig.Inline; raw != nil {
-		_ = json.Unmarshal(raw.Raw, &inline) // the schema admits only objects
-	}
-	return accountsIn([]any{inline})
 }
 
 // accountsIn returns the JetStream accounts of the first extra configuration that defines accounts.

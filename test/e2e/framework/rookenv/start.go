@@ -225,7 +225,7 @@ func (e *Env) WaitHealthy(ctx context.Context) error {
 				return false, fmt.Sprintf("%+v, %v", osdMap.Slots, err)
 			}
 		}
-		unclean, err := e.Ceph().UncleanPGs(ctx)
-		return err == nil && unclean == 0, fmt.Sprintf("%d unclean PGs, %v", unclean, err)
+		recovery, err := e.Ceph().Recovery(ctx)
+		return err == nil && recovery.Unclean == 0, fmt.Sprintf("%d unclean PGs, %v", recovery.Unclean, err)
 	})
 }
