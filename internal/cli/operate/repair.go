@@ -66,6 +66,9 @@ func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Opti
 	}
 
 	covered, tokens, err := selectDamage(cluster, name, o.Keep)
+	if scans := examinations(r.Cluster); err != nil && len(scans) > 0 {
+		return nil, fmt.Errorf("%w: %s. Repeat the command when that has ended", ErrRefused, scans[0].Cause)
+	}
 	if err != nil {
 		return nil, err
 	}

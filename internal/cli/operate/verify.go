@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 )
 
 var (
@@ -71,6 +72,8 @@ func isVerified(c *status.Cluster, token string) (bool, error) {
 	switch {
 	case v.Request != token, len(verification.Pending(v.VerificationStatus)) > len(skipped):
 		return false, nil
+	case v.Result == common.Damaged && len(examinations(c)) > 0: // a repair would be refused until they end
+		return false, nil
 	case v.Result == common.Damaged:
 		return false, fmt.Errorf("%w: %s", ErrDamaged, v.Summary())
 	case v.Result == common.Differs:
@@ -81,6 +84,11 @@ func isVerified(c *status.Cluster, token string) (bool, error) {
 		return false, fmt.Errorf("%w: %s", ErrUnverified, v.Summary())
 	}
 	return true, nil
+}
+
+// examinations returns the waits for the scans that find the intact replicas of a damaged stream.
+func examinations(c *status.Cluster) common.Waits {
+	return lists.Filter(c.Waits, func(w common.Wait) bool { return w.Gate == damage.GateExamined.Name && !w.NeedsUser })
 }
 
 // skippedMembers describes the members that the request cannot verify now.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 )
 
 func TestVerifySucceedsOnlyWithNewEvidence(t *testing.T) {
@@ -17,6 +18,7 @@ func TestVerifySucceedsOnlyWithNewEvidence(t *testing.T) {
 		annotation, accepted string
 		member               member
 		result               common.VerificationResult
+		waits                common.Waits
 		done                 bool
 		err                  error
 	}{
@@ -39,6 +41,14 @@ func TestVerifySucceedsOnlyWithNewEvidence(t *testing.T) {
 			done:       false,
 			err:        ErrDamaged,
 		},
+		"damaged, while the other replicas are scanned": {
+			annotation: "new",
+			accepted:   "new",
+			member:     finished,
+			result:     common.Damaged,
+			waits:      common.Waits{{Gate: damage.GateExamined.Name}},
+			done:       false,
+		},
 		"inconclusive": {
 			annotation: "new",
 			accepted:   "new",
@@ -50,6 +60,7 @@ func TestVerifySucceedsOnlyWithNewEvidence(t *testing.T) {
 		"cancelled": {annotation: "", member: finished, result: common.Verified, done: false, err: ErrUnverified},
 	} {
 		c := &status.Cluster{Object: &metav1.PartialObjectMetadata{}, Verification: &status.Verification{}}
+		c.Waits = test.waits
 		c.Object.SetAnnotations(map[string]string{common.AnnotationVerify: test.annotation})
 		c.Verification.VerificationStatus = common.VerificationStatus{
 			Request: test.accepted, RequestedAt: new(metav1.Unix(1, 0)), Result: test.result, Members: []member{test.member},
