@@ -47,12 +47,14 @@ func lowerLimit(a, b int64) int64 {
 }
 
 // keepExports returns the parts of the previous exports that are also wanted. A JWT cannot have one export within
-// another, so the wider part stays.
+// another, so the wider part stays, unless it would make a public part private.
 func keepExports(previous jwt.Exports, wanted []*jwt.Export) (kept jwt.Exports) {
 	parts := lists.FlatMap(previous, func(export *jwt.Export) []*jwt.Export { return wantedParts(export, wanted) })
 	for _, part := range parts {
 		hasWider := slices.ContainsFunc(parts, func(other *jwt.Export) bool {
-			return other.Type == part.Type && other.Subject != part.Subject && wildcard.Covers(other.Subject, part.Subject)
+			isWider := other.Subject != part.Subject && wildcard.Covers(other.Subject, part.Subject)
+			wouldClose := other.Name == part.Name && other.TokenReq && !part.TokenReq
+			return other.Type == part.Type && isWider && !wouldClose
 		})
 		isRepeated := slices.ContainsFunc(kept, func(other *jwt.Export) bool {
 			isNested := part.Subject.IsContainedIn(other.Subject) || other.Subject.IsContainedIn(part.Subject)

@@ -137,3 +137,18 @@ func TestAddedExportsNarrowNoOther(t *testing.T) {
 		}
 	}
 }
+
+func TestWiderPrivateExportClosesNoPublicPart(t *testing.T) {
+	account := jwt.NewAccountClaims("A")
+	account.Exports = jwt.Exports{{Name: "orders", Subject: "orders.>", Type: jwt.Stream}}
+	spec := v1beta1.NatsAccountSpec{Exports: []v1beta1.Export{
+		{Name: "all", Subject: "orders.>", Access: v1beta1.AccessPrivate}, {Name: "orders", Subject: "orders.public.>"},
+	}}
+
+	got := Restrict(account, spec, false /* denyRoles */)
+
+	want := jwt.Exports{{Name: "orders", Subject: "orders.public.>", Type: jwt.Stream}}
+	if diff := cmp.Diff(want, got.Exports); diff != "" {
+		t.Errorf("exports: (-want +got)\n%s", diff)
+	}
+}
