@@ -208,9 +208,10 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 func (c *Cluster) setRetirement(retirement *v1beta2.SiteRetirement) {
 	for i, m := range c.Members {
 		isRunning := m.Pod != nil && !isStuck(m.Pod)
-		isConnected := ptr.Deref(m.Object.(*v1beta1.GarageNode).Status.Connected, false)
+		ready := condition(m.Object.(*v1beta1.GarageNode).Status.Conditions, v1beta1.ConditionReady)
+		responds := ready.Status == metav1.ConditionTrue || ready.Reason == v1beta1.ReasonNotInLayout
 		c.Members[i].mayFail = m.mayFail || isRunning
-		if isRunning && isConnected && m.Activity == "" && retirement.CompletedAt == nil {
+		if isRunning && responds && m.Activity == "" && retirement.CompletedAt == nil {
 			c.Members[i].planned = true
 			c.Members[i].Activity = "Retiring"
 		}

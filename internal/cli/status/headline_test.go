@@ -115,12 +115,14 @@ func TestRetiredSiteCanBeDeleted(t *testing.T) {
 }
 
 func TestRetiringSiteIsDegradedOnlyByADisconnectedNode(t *testing.T) {
-	for health, isConnected := range map[string]bool{"Changing": true, "Degraded": false} {
+	for health, reason := range map[string]string{
+		"Changing": v1beta1.ReasonNotInLayout, "Degraded": v1beta1.ReasonNodeDisconnected,
+	} {
 		objects := withLast(garageIn(nil, down), func(c *v1beta2.GarageCluster) {
 			c.Annotations = map[string]string{v1beta2.AnnotationDrain: "true"}
 			c.Status.SiteRetirement = &v1beta2.SiteRetirement{}
 		})
-		withLast(objects, func(node *v1beta1.GarageNode) { node.Status.Connected = &isConnected })
+		withLast(objects, func(node *v1beta1.GarageNode) { node.Status.Conditions[0].Reason = reason })
 
 		expectStatus(t, "garage", objects, health, "the site is retiring")
 	}
