@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	smithytime "github.com/aws/smithy-go/time"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
@@ -57,10 +58,8 @@ func Retry(ctx context.Context, attempt func() error) error {
 		}
 
 		slog.Warn("Retrying", "error", err, "delay", delay)
-		select {
-		case <-ctx.Done():
+		if smithytime.SleepWithContext(ctx, delay) != nil {
 			return err
-		case <-time.After(delay):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	smithytime "github.com/aws/smithy-go/time"
 	"github.com/nats-io/jsm.go/backup"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
@@ -271,7 +272,7 @@ func (c *Client) awaitComplete(ctx context.Context, e expectation) (target, erro
 	var last string
 	var lastChange time.Time
 	for interval := firstComparison; ; interval = min(2*interval, pollInterval) {
-		if err := pause(ctx, interval); err != nil {
+		if err := smithytime.SleepWithContext(ctx, interval); err != nil {
 			return target{}, err
 		}
 
@@ -306,7 +307,7 @@ func (c *Client) watchConsumers(ctx context.Context, e expectation, first uint64
 	if len(e.consumers) == 0 {
 		return
 	}
-	for pause(ctx, watchInterval) == nil {
+	for smithytime.SleepWithContext(ctx, watchInterval) == nil {
 		current, _ := c.describeOnce(ctx, e.stream) // the transfer notices a server that does not answer
 		if current != nil && current.State.LastSeq >= max(first, 1) && current.State.Consumers == 0 {
 			names := lists.Map(e.consumers, func(c savedConsumer) string { return c.Name })

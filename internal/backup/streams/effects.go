@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	smithytime "github.com/aws/smithy-go/time"
 	"github.com/nats-io/jsm.go/backup"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
@@ -442,10 +443,7 @@ func (r *Restore) awaitOrigins(ctx context.Context) (current *description, uncon
 				connected = 0
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(interval):
-		}
+		_ = smithytime.SleepWithContext(ctx, interval) // the next request reports a cancellation
 	}
 	return current, unconnected, nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	smithytime "github.com/aws/smithy-go/time"
 	"github.com/nats-io/nats.go"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
@@ -61,7 +62,7 @@ func patiently(ctx context.Context, attempt func() error) error {
 	}
 
 	for isUnavailable(err) {
-		if time.Now().After(deadline) || pause(ctx, pollInterval) != nil {
+		if time.Now().After(deadline) || smithytime.SleepWithContext(ctx, pollInterval) != nil {
 			return failure.Final(err)
 		}
 		err = attempt()
@@ -86,14 +87,4 @@ func (c *Client) awaitLeader(ctx context.Context, stream string) (found *descrip
 		return found, nil
 	}
 	return found, err
-}
-
-// pause waits, and returns an error if the context ends first.
-func pause(ctx context.Context, duration time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(duration):
-		return nil
-	}
 }

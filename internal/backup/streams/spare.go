@@ -7,6 +7,8 @@ import (
 	"maps"
 	"time"
 
+	smithytime "github.com/aws/smithy-go/time"
+
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
@@ -91,7 +93,7 @@ func (c *Client) removeSpareReplica(ctx context.Context, stream string) error {
 		case current.Cluster["desired"] == nil && current.Cluster["replicas"] == nil:
 			return nil
 		}
-		if err := pause(ctx, interval); err != nil {
+		if err := smithytime.SleepWithContext(ctx, interval); err != nil {
 			return err
 		}
 	}

@@ -24,7 +24,7 @@ import (
 
 // A Catalog is a client.Reader that reads each kind as a whole list. It is not safe for concurrent use.
 type Catalog struct {
-	// Session is read-only. Unlike the catalog, it sends every read to the API server.
+	// Session is read-only. Unlike the catalog, it reads an object without listing its whole kind.
 	Session *kube.Session
 
 	snapshot *kube.Session

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
@@ -332,8 +333,8 @@ func inheritableFields(entry metav1.ManagedFieldsEntry) (*fieldpath.Set, bool) {
 	if entry.Subresource != "" || entry.FieldsV1 == nil {
 		return nil, false
 	}
-	fields := &fieldpath.Set{}
-	if err := fields.FromJSON(entry.FieldsV1.GetRawReader()); err != nil {
+	fields, err := apply.Fields(entry)
+	if err != nil {
 		return nil, false
 	}
 	owners := fieldpath.NewSet(fieldpath.MakePathOrDie("metadata", "ownerReferences"))

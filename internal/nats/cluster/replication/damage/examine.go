@@ -191,7 +191,7 @@ func scanResults(d v1beta1.DamagedStream, e replicas.Evidence, isClustered bool)
 				result.Damage = describeMissing(e, r, before.Damage)
 			}
 			if result.Damage != "" {
-				result.LastSequence = signed(lastOf(e.Missing(r.Server)))
+				result.LastSequence = signed(e.Missing(r.Server).Last())
 			}
 		default:
 			result.Damage = before.Damage

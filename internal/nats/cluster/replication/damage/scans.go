@@ -18,7 +18,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
-	"github.com/holdfast-dev/holdfast/internal/nats/shared/seqset"
 )
 
 // This file combines the findings of scans with those of the counts. Equal counts do not clear what a scan has found.
@@ -63,19 +62,11 @@ func corruptScan(server string, found scrub.Stream, g replicas.Group) v1beta1.Re
 	// A corrupt record without a message can still take the rest of its block with it.
 	last := g.On(server).Last.Max
 	if files := found.Sequences; files != nil {
-		last = cmp.Or(lastOf(files.Lost), files.Last)
+		last = cmp.Or(files.Lost.Last(), files.Last)
 	}
 	return v1beta1.ReplicaScan{
 		Server: server, Damage: describeScan(found, g), Corrupt: new(true), LastSequence: signed(last),
 	}
-}
-
-// lastOf returns the highest of the sequences, or 0.
-func lastOf(sequences seqset.Set) uint64 {
-	if len(sequences) == 0 {
-		return 0
-	}
-	return sequences[len(sequences)-1].Last
 }
 
 // signed returns a number for the status, whatever a server has reported.

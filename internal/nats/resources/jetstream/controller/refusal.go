@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/lifecycle"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/refusal"
@@ -63,7 +64,7 @@ func (s *session) reserveSubjects(
 	if current != nil && next.Action != lifecycle.Recreate {
 		request.Current = current.Config
 	}
-	if !s.IsConsumer() || next.Desired == nil || !request.AddsSubjects() {
+	if !s.IsConsumer() || next.Desired == nil || !discard.AddsInterest(request.Current, request.Config) {
 		return func() {}, nil
 	}
 

@@ -212,11 +212,6 @@ func (r Request) explainSubject(subject string, streams []jsapi.Info) Error {
 	}}
 }
 
-// AddsSubjects reports whether a consumer is new, or is to select a subject that it does not select now.
-func (r Request) AddsSubjects() bool {
-	return r.Current == nil || !lists.All(jsapi.FiltersOf(r.Config), r.isSelected)
-}
-
 func (r Request) isSelected(subject string) bool {
 	covers := func(old string) bool { return wildcard.Covers(old, subject) }
 	return slices.ContainsFunc(jsapi.FiltersOf(r.Current), covers)
