@@ -93,7 +93,7 @@ type readOnlyTransport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t readOnlyTransport) RoundTrip(request *http.Request) (*http.Response, error) {
-	if request.Method == http.MethodGet || adminapi.IsRead(request) {
+	if request.Method == http.MethodGet || request.Method == http.MethodHead || adminapi.IsRead(request) {
 		return t.next.RoundTrip(request)
 	}
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"slices"
 	"testing"
 
@@ -15,6 +16,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
@@ -69,6 +72,30 @@ func TestReadOnlySessionSendsOnlyReadsToGarage(t *testing.T) {
 	}
 	if err := s.Refused(); !errors.Is(err, ErrReadOnly) {
 		t.Errorf("refusal = %v, want ErrReadOnly", err)
+	}
+}
+
+func TestReadOnlySessionCanProbeAnUnreadyGaragePod(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	address := netip.MustParseAddrPort(server.Listener.Addr().String())
+	noPods := fake.NewClientBuilder().
+		WithIndex(&corev1.Pod{}, "status.podIP", func(client.Object) []string { return nil })
+	s := (&Session{Client: noPods.Build()}).ReadOnly()
+	pod := &corev1.Pod{}
+	pod.Spec.Containers = []corev1.Container{{
+		Name:  render.ContainerGarage,
+		Ports: []corev1.ContainerPort{{Name: render.PortAdmin, ContainerPort: int32(address.Port())}},
+	}}
+	pod.Status.PodIP = address.Addr().String()
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
+		Name: render.ContainerGarage, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
+	}}
+
+	observe.Admin{Transport: s.Dialer("ns").Transport()}.FindClosedS3Ports(t.Context(), observe.Nodes{{Pod: pod}})
+
+	if err := s.Refused(); err != nil {
+		t.Errorf("refusal = %v, want none", err)
 	}
 }
 
