@@ -208,7 +208,8 @@ func TestFullServersSayWhichWritesFail(t *testing.T) {
 }
 
 func TestMessagesUseTheStreamNamesOfTheTable(t *testing.T) {
-	closed := refused.Closed("stream $G/orders has no leader").With(wait.Do("List jetstream/$G/streams", "ls", "$G/orders"))
+	closed := refused.Closed("stream $G/orders has no leader").
+		With(wait.Do("List jetstream/$G/streams", "ls", "$G/orders"))
 
 	expectStatus(t, "nats", natsIn(t, "", during(wait.Health, "", closed), "", up, up, up),
 		"stream orders has no leader", "List jetstream/$G/streams: ls '$G/orders'")
