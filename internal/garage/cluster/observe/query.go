@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/client-go/util/workqueue"
-
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -38,7 +36,16 @@ func Concurrently[T, R any](items []T, do func(T) R) []R {
 
 // ForEach calls do for each index below count, concurrently and with a bound, and waits for all calls.
 func ForEach(count int, do func(i int)) {
-	workqueue.ParallelizeUntil(context.Background(), maxConcurrentNodes, count, do)
+	var group sync.WaitGroup
+	slots := make(chan struct{}, maxConcurrentNodes)
+	for i := range count {
+		slots <- struct{}{}
+		group.Go(func() {
+			defer func() { <-slots }()
+			do(i)
+		})
+	}
+	group.Wait()
 }
 
 // Observe queries all managed nodes concurrently and returns within 15 seconds. A node that has not answered every
