@@ -120,12 +120,15 @@ func TestNoChoiceIsOfferedWhileTheReplicasAreScanned(t *testing.T) {
 	}}}
 	choice := gomega.ContainElement(gomega.HaveField("Command", gomega.ContainElement("--keep")))
 
-	w := found.Waits(snap, nil)[0]
-	g.Expect(w.Gate).To(gomega.Equal(GateExamined))
-	g.Expect(w.Remedies).NotTo(choice)
+	for _, reason := range []string{v1beta1.ReasonReplicasDiffer, v1beta1.ReasonFilesDamaged} {
+		found.Streams[0].Reason = reason
+		w := found.Waits(snap, nil)[0]
+		g.Expect(w.Gate).To(gomega.Equal(GateExamined), reason)
+		g.Expect(w.Remedies).NotTo(choice, reason)
+	}
 
 	snap.Settled.Replicas[orders].Replicas[1].State = replicas.Lagging // the scans cannot be compared
-	w = found.Waits(snap, nil)[0]
+	w := found.Waits(snap, nil)[0]
 	g.Expect(w.Gate).To(gomega.Equal(GateRepaired))
 	g.Expect(w.Remedies).To(choice)
 }

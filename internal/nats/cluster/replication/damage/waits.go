@@ -120,7 +120,7 @@ const maxWaits = 5
 
 // awaitsFirstExamination reports whether the scans that usually make a choice unnecessary can run, and have not ended.
 func awaitsFirstExamination(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
-	isUnexamined := d.Reason == v1beta1.ReasonFilesDamaged && d.Examination == ""
+	isUnexamined := replicas.NeedsChoice(d.Reason) && d.Examination == ""
 	return isUnexamined && NeedsExamination(snap, d) && CanConclude(snap, d)
 }
 
