@@ -231,8 +231,7 @@ func (s *State) RemovesAccess(wanted *jwt.AccountClaims) bool {
 		return false
 	}
 	hasMore := func(other *jwt.AccountClaims) bool {
-		return len(claims.RetainImports(other.Imports, wanted.Imports)) < len(other.Imports) ||
-			len(LostRoles(other, wanted)) > 0
+		return claims.NarrowsImports(other.Imports, wanted.Imports) || len(LostRoles(other, wanted)) > 0
 	}
 	isUnsigned := func(entry v1beta1.Revocation) bool {
 		return !s.Current.Revocations.IsRevoked(entry.PublicKey, entry.At.Time)

@@ -121,6 +121,9 @@ func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporte
 	}
 
 	imported := claims.Import(name, key, export, spec.LocalSubject)
+	if imported.Subject != previous.Subject {
+		claims.LimitToSigned(imported, &previous, export.Name, claims.SignedExports(exporter.JWT))
+	}
 	if export.Access == v1beta1.AccessPrivate && from.Signers != nil {
 		signers, unread := from.Signers(exporter)
 		signer := activationSigner(exporter, signers, previous.Token)

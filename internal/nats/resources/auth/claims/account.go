@@ -225,23 +225,6 @@ func Activation(importer string, imported *jwt.Import) *jwt.ActivationClaims {
 	return claims
 }
 
-// RetainImports returns the previous imports whose export is still in allowed, with its activation token if it
-// has one.
-func RetainImports(previous, allowed jwt.Imports) jwt.Imports {
-	var retained jwt.Imports
-	for _, imported := range previous {
-		i := slices.IndexFunc(allowed, func(other *jwt.Import) bool {
-			return other.Account == imported.Account && other.Subject == imported.Subject && other.Type == imported.Type
-		})
-		if i >= 0 {
-			updated := *imported
-			updated.Token = cmp.Or(allowed[i].Token, imported.Token)
-			retained.Add(&updated)
-		}
-	}
-	return retained
-}
-
 // Retain returns the last valid claims without the imports that are no longer allowed. If there are signers, they
 // replace the signing keys, so that a mistake elsewhere in the spec does not keep a removed key valid.
 func Retain(current *jwt.AccountClaims, allowed jwt.Imports, signers keys.Signers) *jwt.AccountClaims {

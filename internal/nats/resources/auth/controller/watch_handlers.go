@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/revocation"
 )
@@ -48,13 +49,17 @@ func operatorSummary(operator *v1beta1.NatsOperator) any {
 	return []any{operator.Generation, operator.Status.JWT, system.PublicKey, system.JWT == "", hasLeftServers}
 }
 
-// accountSummary returns what the ready users and importers of an account depend on. It omits the JWT, so that one
-// revocation does not reconcile all of them.
+// accountSummary returns what the ready users and importers of an account depend on. Of the JWT it has only the
+// exports, so that one revocation does not reconcile all of them.
 func accountSummary(object client.Object) any {
 	view := refs.View(object)
 	rotating := view.Is(v1beta1.ConditionRetiringKeysInUse)
+	var exports jwt.Exports
+	if len(view.Spec.Exports) > 0 {
+		exports = claims.SignedExports(view.JWT)
+	}
 	return []any{
-		object.GetGeneration(), view.Status.PublicKey, view.Status.SigningKeys,
+		object.GetGeneration(), exports, view.Status.PublicKey, view.Status.SigningKeys,
 		view.LacksSystemConnection(), rotating && view.Is(v1beta1.ConditionDistributed),
 		revocation.List(view.Status.Revocations)[jwt.All],
 		view.IsDisplaced(), view.Is(v1beta1.ConditionRevocationsUnrecovered),

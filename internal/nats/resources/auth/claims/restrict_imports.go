@@ -1,0 +1,106 @@
+package claims
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/nats-io/jwt/v2"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
+)
+
+// RetainImports returns the parts of the previous imports that are still allowed, each with the newer activation token.
+func RetainImports(previous, allowed jwt.Imports) (retained jwt.Imports) {
+	var narrowed jwt.Imports
+	for _, imported := range previous {
+		if kept := wholeImport(imported, allowed); kept != nil {
+			retained.Add(kept)
+		} else {
+			narrowed.Add(importParts(imported, allowed)...)
+		}
+	}
+
+	for _, part := range narrowed {
+		isNested := slices.ContainsFunc(retained, func(other *jwt.Import) bool { // which makes a JWT invalid
+			a, b := localPattern(part), localPattern(other)
+			return isSameSource(part, other) && (a.IsContainedIn(b) || b.IsContainedIn(a))
+		})
+		if !isNested {
+			retained.Add(part)
+		}
+	}
+	return retained
+}
+
+// NarrowsImports reports whether allowed lacks a part of the previous imports.
+func NarrowsImports(previous, allowed jwt.Imports) bool {
+	return slices.ContainsFunc(previous, func(imported *jwt.Import) bool { return wholeImport(imported, allowed) == nil })
+}
+
+// wholeImport returns the import if all of it is allowed, and otherwise nil.
+func wholeImport(imported *jwt.Import, allowed jwt.Imports) *jwt.Import {
+	for _, part := range importParts(imported, allowed) {
+		if part.Subject == imported.Subject {
+			return part
+		}
+	}
+	return nil
+}
+
+// importParts returns what the import shares with each allowed one.
+func importParts(imported *jwt.Import, allowed jwt.Imports) (parts jwt.Imports) {
+	for _, next := range allowed {
+		subject, overlaps := wildcard.Intersect(imported.Subject, next.Subject)
+		if !overlaps || !isSameSource(imported, next) {
+			continue
+		}
+
+		part := *imported
+		part.Subject = subject
+		part.Token = cmp.Or(next.Token, imported.Token)
+		if subject != imported.Subject {
+			part.LocalSubject = next.LocalSubject
+		}
+
+		// A local subject refers to the wildcards of the whole subject, and a part must keep its name under both imports.
+		isDivisible := subject == imported.Subject || subject == next.Subject || part.LocalSubject == ""
+		local, _ := wildcard.Intersect(localPattern(imported), localPattern(next))
+		if next.Subject == imported.Subject {
+			parts = slices.Insert(parts, 0, &part)
+		} else if isDivisible && localPattern(&part) == local && part.To == "" {
+			parts.Add(&part)
+		}
+	}
+	return parts
+}
+
+func isSameSource(a, b *jwt.Import) bool { return a.Account == b.Account && a.Type == b.Type }
+
+// localPattern returns the subjects of an import in the importing account.
+func localPattern(imported *jwt.Import) jwt.Subject {
+	return cmp.Or(imported.LocalSubject.ToSubject(), imported.Subject)
+}
+
+// SignedExports returns the exports in an account's JWT, or none if it is not signed.
+func SignedExports(token string) jwt.Exports {
+	account, err := jwt.DecodeAccountClaims(token)
+	if err != nil {
+		return nil
+	}
+	return account.Exports
+}
+
+// LimitToSigned limits a new or changed import to the named export in the exporter's JWT, which lags behind a spec that
+// waits or is refused. The servers ignore all of an import that asks for more.
+func LimitToSigned(wanted, previous *jwt.Import, name string, signed jwt.Exports) {
+	i := slices.IndexFunc(signed, func(e *jwt.Export) bool { return e.Name == name && e.Type == wanted.Type })
+	switch {
+	case i < 0:
+	case isSubject(wanted.Subject) && wildcard.Covers(signed[i].Subject, wanted.Subject):
+	case isSubject(wanted.Subject) && ValidateImport("" /* importer */, wanted) != nil: // the caller reports it
+	case previous.Subject != "" && wildcard.Covers(signed[i].Subject, previous.Subject):
+		wanted.Subject, wanted.LocalSubject = previous.Subject, previous.LocalSubject
+	case wanted.LocalSubject == "":
+		wanted.Subject = signed[i].Subject
+	}
+}

@@ -1,0 +1,69 @@
+package claims
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/nats-io/jwt/v2"
+)
+
+// importsOf parses a list of subjects, each with an optional local subject after "=".
+func importsOf(list string) (imports jwt.Imports) {
+	for entry := range strings.FieldsSeq(list) {
+		subject, local, _ := strings.Cut(entry, "=")
+		imports.Add(&jwt.Import{
+			Account: "A", Type: jwt.Service, Subject: jwt.Subject(subject), LocalSubject: jwt.RenamingSubject(local),
+		})
+	}
+	return imports
+}
+
+func TestRetainImportsKeepsWhatBothAllow(t *testing.T) {
+	for name, tc := range map[string]struct{ previous, allowed, want string }{
+		"removed":                  {"a.> b", "b", "b"},
+		"wider":                    {"a.b.>", "a.>", "a.b.>"},
+		"narrower":                 {"a.>", "a.b.>", "a.b.>"},
+		"split":                    {"a.>", "a.b a.c", "a.b a.c"},
+		"overlapping":              {"a.*.c", "a.b.*", "a.b.c"},
+		"renamed":                  {"a.*=x.*", "a.*=y.*", "a.*=x.*"},
+		"renamed and wider":        {"a.b.>=x.b.>", "a.>=x.>", "a.b.>=x.b.>"},
+		"renamed and narrower":     {"a.*.*=x.$2.$1", "a.b.*=x.$1.b", "a.b.*=x.$1.b"},
+		"renamed and overlapping":  {"a.*.c=x.*", "a.b.*=x.*", ""},
+		"narrower at another name": {"a.>", "a.b.>=x.>", ""},
+		"removed beside a wider":   {"a.b=x a.*", "a.*", "a.*"},
+		"removed beside a partial": {"a.*.c a.b.*", "a.b.*", "a.b.*"},
+	} {
+		previous := importsOf(tc.previous)
+
+		got := RetainImports(previous, importsOf(tc.allowed))
+
+		if diff := cmp.Diff(importsOf(tc.want), got); diff != "" {
+			t.Errorf("%s: (-want +got)\n%s", name, diff)
+		}
+		if narrows := NarrowsImports(previous, got); narrows != (tc.want != tc.previous) {
+			t.Errorf("%s: NarrowsImports = %t", name, narrows)
+		}
+	}
+}
+
+func TestLimitToSigned(t *testing.T) {
+	for name, tc := range map[string]struct{ previous, signed, wanted, want string }{
+		"signed":                 {"a.b", "a.*", "a.*", "a.*"},
+		"narrower":               {"a.*", "a.*", "a.b", "a.b"},
+		"wider":                  {"a.b.>=x.b.>", "a.b.>", "a.>=x.>", "a.b.>=x.b.>"},
+		"invalid":                {"a.b", "a.b", "a..b", "a.b"},
+		"overlapping":            {"a.*.c", "a.b.c", "a.b.*", "a.b.c"},
+		"invalid local subject":  {"a.b=x", "a.b", "a.*=x", "a.*=x"},
+		"a part would be misled": {"c", "a.b.>", "a.>=x.>", "a.>=x.>"},
+	} {
+		got := importsOf(tc.wanted)
+		signed := jwt.Exports{{Name: "e", Type: jwt.Service, Subject: jwt.Subject(tc.signed)}}
+
+		LimitToSigned(got[0], importsOf(tc.previous)[0], "e", signed)
+
+		if diff := cmp.Diff(importsOf(tc.want), got); diff != "" {
+			t.Errorf("%s: (-want +got)\n%s", name, diff)
+		}
+	}
+}

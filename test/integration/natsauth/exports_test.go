@@ -1,0 +1,100 @@
+//go:build integration
+
+package natsauth
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// refusedEdit makes the spec of an account invalid.
+const refusedEdit = `mappings: [{source: "a b", destinations: [{subject: c}]}]`
+
+// sharingLab has an account named exporter, which exports the subject, and one named importer.
+func sharingLab(t *testing.T, kind, subject string) *lab {
+	t.Helper()
+	l := runningLab(t, 1, 1)
+	l.addAccount("exporter", exportOf(kind, subject))
+	l.addAccount("importer", "imports: [{export: orders, "+l.accountRef("exporter")+"}]")
+	return l
+}
+
+func exportOf(kind, subject string) string {
+	return fmt.Sprintf("exports: [{name: orders, type: %s, subject: %q, access: Private, "+
+		"importers: [{kind: NatsAccount, name: importer}]}]", kind, subject)
+}
+
+func (l *lab) importsSubject(subject string) bool {
+	imports := l.account("importer").Imports
+	return len(imports) == 1 && imports[0].Subject == subject
+}
+
+func TestWiderExportLosesNoMessage(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := sharingLab(t, "Stream", "orders.eu.>")
+	exporter := l.connect(0, l.addUser("exporter", "exporter"))
+	importer := l.connect(0, l.addUser("importer", "importer"))
+	orders, err := importer.SubscribeSync("orders.>")
+	l.Must(errors.Join(err, importer.Flush()))
+
+	l.edit(accountKind, "exporter", exportOf("Stream", "orders.>"))
+	sent := 0
+	l.Eventually(func() bool {
+		l.Must(errors.Join(exporter.Publish("orders.eu.new", []byte(strconv.Itoa(sent))), exporter.Flush()))
+		sent++
+		return l.importsSubject("orders.>")
+	}).WithPolling(20 * time.Millisecond).Should(gomega.BeTrue())
+
+	l.awaitDistributed("importer")
+	l.Must(exporter.Publish("orders.us.new", []byte(strconv.Itoa(sent))))
+	for i := range sent + 1 {
+		l.Expect(orders.NextMsg(timeout)).To(gomega.HaveField("Data", []byte(strconv.Itoa(i))))
+	}
+}
+
+func TestRefusedEditsKeepWhatBothSpecsShare(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := sharingLab(t, "Service", "orders.eu.>")
+	l.serve(l.connect(0, l.addUser("exporter", "exporter")), "orders.>")
+	importer := l.connect(0, l.addUser("importer", "importer"))
+	l.awaitReply(importer, "orders.eu.new", "served")
+
+	// An edit of the importer shows when it has seen that of the exporter.
+	connections := 100
+	awaitImporter := func() {
+		connections++
+		before := l.account("importer").JWT
+		l.edit(accountKind, "importer", fmt.Sprintf("limits: {connections: %d}", connections))
+		l.Eventually(l.account).WithArguments("importer").ShouldNot(gomega.HaveField("JWT", before))
+		l.awaitDistributed("importer")
+	}
+
+	for _, edit := range []string{exportOf("Service", "orders. eu.>"), exportOf("Service", "orders.>") + ", " + refusedEdit} {
+		t.Log("The exporter's edit is refused: ", edit)
+		l.edit(accountKind, "exporter", edit)
+		l.awaitReady(accountKind, "exporter", v1beta1.ReasonInvalidJWT)
+		awaitImporter()
+		l.awaitReply(importer, "orders.eu.new", "served")
+		l.awaitReply(importer, "orders.us.new", "no responders")
+	}
+
+	l.edit(accountKind, "exporter", "mappings: null")
+	l.awaitReply(importer, "orders.us.new", "served")
+
+	t.Log("The importer's edit is refused while the export becomes narrower.")
+	l.edit(accountKind, "importer", refusedEdit)
+	l.awaitReady(accountKind, "importer", v1beta1.ReasonInvalidJWT)
+	l.edit(accountKind, "exporter", exportOf("Service", "orders.us.>"))
+	l.awaitReply(importer, "orders.eu.new", "no responders")
+	l.awaitReply(importer, "orders.us.new", "served")
+}
