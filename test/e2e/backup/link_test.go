@@ -55,9 +55,12 @@ func (l *slowLink) RoundTrip(request *http.Request) (*http.Response, error) {
 		return response, err
 	}
 
-	if l.downloads.Add(1) == 1 {
+	const firstTransfer = 2
+	download := l.downloads.Add(1)
+	if download == firstTransfer {
 		l.disturb(l.renewOldServers)
-	} else {
+	}
+	if download >= firstTransfer {
 		response.Body = &transfer{ReadCloser: response.Body, link: l, started: time.Now()}
 	}
 	return response, nil
@@ -69,7 +72,7 @@ func (l *slowLink) disturb(fault func(context.Context) error) {
 	l.faultErr = errors.Join(l.faultErr, fault(l.Context()))
 }
 
-// renewOldServers starts the servers again if the machine has been too slow to reach the restore while they are young.
+// renewOldServers starts the servers again if the machine has not reached the transfer while they are young.
 func (l *slowLink) renewOldServers(ctx context.Context) error {
 	processes, err := l.env.Processes(ctx, "messaging", "demo")
 	if err != nil {
@@ -79,7 +82,7 @@ func (l *slowLink) renewOldServers(ctx context.Context) error {
 	for _, process := range processes {
 		age = max(age, time.Since(process.Start))
 	}
-	l.Logf("The restore begins %s after the start of the servers", age.Round(time.Second))
+	l.Logf("The transfer begins %s after the start of the servers", age.Round(time.Second))
 	if age <= youngServer {
 		return nil
 	}
