@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
-	smithytime "github.com/aws/smithy-go/time"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 const (
@@ -58,7 +58,7 @@ func Retry(ctx context.Context, attempt func() error) error {
 		}
 
 		slog.Warn("Retrying", "error", err, "delay", delay)
-		if smithytime.SleepWithContext(ctx, delay) != nil {
+		if sleep.For(ctx, delay) != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 const (
@@ -91,10 +92,8 @@ func (r *Repository) Reserve(ctx context.Context, size int64) (*Reservation, err
 		if err == nil || size > r.room.capacity {
 			return reservation, err
 		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(roomPoll):
+		if err := sleep.For(ctx, roomPoll); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"time"
 
-	smithytime "github.com/aws/smithy-go/time"
 	"github.com/nats-io/jsm.go/backup"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 // A server's answer that a restore has succeeded says little. A cluster assigns the consumers and fills the other
@@ -272,7 +272,7 @@ func (c *Client) awaitComplete(ctx context.Context, e expectation) (target, erro
 	var last string
 	var lastChange time.Time
 	for interval := firstComparison; ; interval = min(2*interval, pollInterval) {
-		if err := smithytime.SleepWithContext(ctx, interval); err != nil {
+		if err := sleep.For(ctx, interval); err != nil {
 			return target{}, err
 		}
 
@@ -307,7 +307,7 @@ func (c *Client) watchConsumers(ctx context.Context, e expectation, first uint64
 	if len(e.consumers) == 0 {
 		return
 	}
-	for smithytime.SleepWithContext(ctx, watchInterval) == nil {
+	for sleep.For(ctx, watchInterval) == nil {
 		current, _ := c.describeOnce(ctx, e.stream) // the transfer notices a server that does not answer
 		if current != nil && current.State.LastSeq >= max(first, 1) && current.State.Consumers == 0 {
 			names := lists.Map(e.consumers, func(c savedConsumer) string { return c.Name })

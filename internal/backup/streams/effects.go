@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	smithytime "github.com/aws/smithy-go/time"
 	"github.com/nats-io/jsm.go/backup"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 const (
@@ -443,7 +443,7 @@ func (r *Restore) awaitOrigins(ctx context.Context) (current *description, uncon
 				connected = 0
 			}
 		}
-		_ = smithytime.SleepWithContext(ctx, interval) // the next request reports a cancellation
+		_ = sleep.For(ctx, interval) // the next request reports a cancellation
 	}
 	return current, unconnected, nil
 }

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	smithytime "github.com/aws/smithy-go/time"
 	"github.com/nats-io/nats.go"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 )
 
@@ -62,7 +62,7 @@ func patiently(ctx context.Context, attempt func() error) error {
 	}
 
 	for isUnavailable(err) {
-		if time.Now().After(deadline) || smithytime.SleepWithContext(ctx, pollInterval) != nil {
+		if time.Now().After(deadline) || sleep.For(ctx, pollInterval) != nil {
 			return failure.Final(err)
 		}
 		err = attempt()

@@ -7,10 +7,9 @@ import (
 	"maps"
 	"time"
 
-	smithytime "github.com/aws/smithy-go/time"
-
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 // Restoring a stream with one replica is slow on a server that flushes every write, because the server flushes each
@@ -93,7 +92,7 @@ func (c *Client) removeSpareReplica(ctx context.Context, stream string) error {
 		case current.Cluster["desired"] == nil && current.Cluster["replicas"] == nil:
 			return nil
 		}
-		if err := smithytime.SleepWithContext(ctx, interval); err != nil {
+		if err := sleep.For(ctx, interval); err != nil {
 			return err
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
@@ -82,10 +83,8 @@ func repeat(ctx context.Context, check func() (Result, error)) (Result, error) {
 			return result, err
 		}
 
-		select {
-		case <-ctx.Done():
-			return result, nil
-		case <-time.After(repeatInterval):
+		if sleep.For(ctx, repeatInterval) != nil {
+			return result, nil //nolint:nilerr // the context has ended
 		}
 	}
 }

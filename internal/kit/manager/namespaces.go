@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 // namespaceAccess tracks watched namespaces that the operator cannot access. Deleting a namespace also deletes its
@@ -103,10 +104,8 @@ func (a *namespaceAccess) canList(ctx context.Context, namespace string) (bool, 
 // because caches are configured only at startup.
 func (a *namespaceAccess) Start(ctx context.Context) error {
 	for len(a.denied) > 0 {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(accessPollInterval):
+		if sleep.For(ctx, accessPollInterval) != nil {
+			return nil //nolint:nilerr // the context has ended
 		}
 		for _, namespace := range a.denied {
 			if canList, err := a.canList(ctx, namespace); err == nil && canList {

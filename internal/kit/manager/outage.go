@@ -13,6 +13,8 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 const (
@@ -43,10 +45,8 @@ func newWhenAvailable(ctx context.Context, cluster *rest.Config, o Options) (man
 		}
 
 		log.Log.Error(err, "Waiting for the API server")
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(outagePollInterval):
+		if err := sleep.For(ctx, outagePollInterval); err != nil {
+			return nil, err
 		}
 	}
 }
@@ -61,12 +61,10 @@ func setupFailure(ctx context.Context, err error) error {
 		return err
 	}
 
-	select {
-	case <-ctx.Done():
-		return nil // the process was asked to stop
-	case <-time.After(outagePollInterval):
-		return fmt.Errorf("%w: %w", errSetupInterrupted, err)
+	if sleep.For(ctx, outagePollInterval) != nil {
+		return nil //nolint:nilerr // the process was asked to stop
 	}
+	return fmt.Errorf("%w: %w", errSetupInterrupted, err)
 }
 
 // isUnavailable reports whether err means that the API server is absent or overloaded, and not that it has refused.

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/leader"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 const sweepTimeout = time.Minute
@@ -72,10 +73,8 @@ func (t *Tracker) Start(ctx context.Context) error {
 			}
 		}
 
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(t.Period):
+		if sleep.For(ctx, t.Period) != nil {
+			return nil //nolint:nilerr // the context has ended
 		}
 	}
 }

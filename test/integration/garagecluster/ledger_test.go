@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
@@ -53,7 +54,7 @@ func (l *fixture) startLedger(bucket realgarage.Bucket, service string) (verify 
 	ctx, stop := context.WithCancel(l.Context())
 
 	writer.Go(func() {
-		for i := 0; observe.Pause(ctx, 250*time.Millisecond) == nil; i++ {
+		for i := 0; sleep.For(ctx, 250*time.Millisecond) == nil; i++ {
 			key := fmt.Sprintf("%s-%s-%d", l.Namespace, service, i)
 			servers := l.endpoints(service)
 			if len(servers) > 0 && bucket.Put(l.Context(), servers[i%len(servers)], key, content(key)) == nil {

@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -77,7 +78,7 @@ func (l *drainFixture) churn() (kept func() []string) {
 	})
 
 	writer.Go(func() {
-		for i := 0; observe.Pause(ctx, 500*time.Millisecond) == nil; i++ {
+		for i := 0; sleep.For(ctx, 500*time.Millisecond) == nil; i++ {
 			servers := l.endpoints(clusterName)
 			if len(servers) == 0 {
 				continue

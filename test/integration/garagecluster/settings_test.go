@@ -14,7 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -64,7 +64,7 @@ type slowTransport struct {
 }
 
 func (s slowTransport) RoundTrip(request *http.Request) (*http.Response, error) {
-	if err := observe.Pause(request.Context(), s.delay); err != nil {
+	if err := sleep.For(request.Context(), s.delay); err != nil {
 		return nil, err
 	}
 	return s.RoundTripper.RoundTrip(request)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 func TestSlowCountIsAnEstimateAndNeverOverlaps(t *testing.T) {
@@ -25,7 +26,7 @@ func TestSlowCountIsAnEstimateAndNeverOverlaps(t *testing.T) {
 				return Statistics{Value: adminapi.NodeStatistics{
 					Tables: fact.Known(map[string]adminapi.TableStatistics{"object": {Items: requests.Add(1)}}),
 					Blocks: fact.Known(adminapi.BlockStatistics{}),
-				}}, Pause(ctx, duration)
+				}}, sleep.For(ctx, duration)
 			})
 			return err
 		}
@@ -53,7 +54,7 @@ func TestNodeWithEmptyTablesMayCountItsBlocksSlowly(t *testing.T) {
 			return Statistics{Value: adminapi.NodeStatistics{
 				Tables: fact.Known(map[string]adminapi.TableStatistics{"object": {}}),
 				Blocks: fact.Known(adminapi.BlockStatistics{RCEntries: 1e8}),
-			}}, Pause(ctx, 5*time.Minute)
+			}}, sleep.For(ctx, 5*time.Minute)
 		}
 
 		var counter Counter

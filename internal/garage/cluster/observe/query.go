@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/latency"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 const (
@@ -166,7 +167,7 @@ func PollWorkers(
 ) (WorkerList, error) {
 	workers, err := list(ctx)
 	for poll := 1; poll < workerPolls && err == nil && busy(workers.Value); poll++ {
-		if err := Pause(ctx, workerPollInterval); err != nil {
+		if err := sleep.For(ctx, workerPollInterval); err != nil {
 			return workers, err
 		}
 		workers, err = list(ctx)
@@ -183,14 +184,4 @@ func WorkersOf(id adminapi.NodeID, workers WorkerList, err error) fact.Fact[[]ad
 		return fact.Unknown[[]adminapi.Worker](idMismatch)
 	}
 	return fact.Known(workers.Value)
-}
-
-// Pause waits for d. It returns the context's error if the context ends first.
-func Pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

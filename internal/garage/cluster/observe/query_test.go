@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 // slowAPI answers every call after a delay. Its layout has version 2, and its history advances by one per call.
@@ -16,24 +17,24 @@ type slowAPI struct {
 }
 
 func (a *slowAPI) GetNodeInfo(ctx context.Context) (adminapi.Answer[adminapi.NodeInfo], error) {
-	return adminapi.Answer[adminapi.NodeInfo]{}, Pause(ctx, a.delay)
+	return adminapi.Answer[adminapi.NodeInfo]{}, sleep.For(ctx, a.delay)
 }
 
 func (a *slowAPI) GetClusterStatus(ctx context.Context) (adminapi.ClusterStatus, error) {
-	return adminapi.ClusterStatus{}, Pause(ctx, a.delay)
+	return adminapi.ClusterStatus{}, sleep.For(ctx, a.delay)
 }
 
 func (a *slowAPI) GetClusterHealth(ctx context.Context) (adminapi.ClusterHealth, error) {
-	return adminapi.ClusterHealth{}, Pause(ctx, a.delay)
+	return adminapi.ClusterHealth{}, sleep.For(ctx, a.delay)
 }
 
 func (a *slowAPI) GetClusterLayout(ctx context.Context) (adminapi.Layout, error) {
-	return adminapi.Layout{Version: 2}, Pause(ctx, a.delay)
+	return adminapi.Layout{Version: 2}, sleep.For(ctx, a.delay)
 }
 
 func (a *slowAPI) GetClusterLayoutHistory(ctx context.Context) (adminapi.LayoutHistory, error) {
 	a.history++
-	return adminapi.LayoutHistory{CurrentVersion: a.history}, Pause(ctx, a.delay)
+	return adminapi.LayoutHistory{CurrentVersion: a.history}, sleep.For(ctx, a.delay)
 }
 
 func TestQueryDuration(t *testing.T) {
@@ -66,7 +67,7 @@ func TestQueryDuration(t *testing.T) {
 func TestConcurrencyIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		Concurrently(make([]int, maxConcurrentNodes+1), func(int) error { return Pause(t.Context(), time.Second) })
+		Concurrently(make([]int, maxConcurrentNodes+1), func(int) error { return sleep.For(t.Context(), time.Second) })
 		if took := time.Since(start); took != 2*time.Second {
 			t.Errorf("took %s, want two rounds of one second", took)
 		}

@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 const (
@@ -68,10 +69,8 @@ func (c *certificate) Start(ctx context.Context) error {
 			log.FromContext(ctx).Error(err, "Cannot update the webhook certificate", "secret", c.Secret.String())
 		}
 
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(delay):
+		if sleep.For(ctx, delay) != nil {
+			return nil //nolint:nilerr // the context has ended
 		}
 	}
 }

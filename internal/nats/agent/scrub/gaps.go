@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/seqset"
 )
@@ -123,7 +124,7 @@ func (s *scan) resolveDoubts(ctx context.Context) error {
 
 		s.doubts = open
 		if len(open) > 0 {
-			sleep(ctx, indexPollFactor*s.Settle)
+			_ = sleep.For(ctx, indexPollFactor*s.Settle)
 		}
 	}
 	return nil

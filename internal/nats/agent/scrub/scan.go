@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/seqset"
 )
@@ -220,7 +221,7 @@ func (s *scan) refresh(ctx context.Context) error {
 	const attempts = 10
 	server, err := s.Query(ctx)
 	for attempt := 1; err != nil && attempt < attempts; attempt++ {
-		sleep(ctx, s.Settle)
+		_ = sleep.For(ctx, s.Settle)
 		server, err = s.Query(ctx)
 	}
 	if err != nil {
@@ -236,7 +237,7 @@ func (s *scan) refresh(ctx context.Context) error {
 
 // readBatch reads at least one stream from the start of the queue.
 func (s *scan) readBatch(ctx context.Context, queue []StreamID) (batch []*replica) {
-	sleep(ctx, s.Settle) // the server can count a message before it has written it
+	_ = sleep.For(ctx, s.Settle) // the server can count a message before it has written it
 	start := time.Now()
 	ranges := 0
 	for _, id := range queue {
@@ -332,14 +333,7 @@ func (s *scan) advance(ctx context.Context, size int64) {
 
 	if rate := s.request.BytesPerSecond; rate > 0 {
 		share := time.Duration(size * int64(time.Second) / rate)
-		sleep(ctx, share-time.Since(s.lastRead))
+		_ = sleep.For(ctx, share-time.Since(s.lastRead))
 		s.lastRead = time.Now()
-	}
-}
-
-func sleep(ctx context.Context, duration time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(duration):
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/excuse"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/seqset"
@@ -112,7 +113,7 @@ func (s *scan) searchAll(ctx context.Context) error {
 
 	deadline := time.Now().Add(s.IndexInterval)
 	for pause := s.Settle; len(open) > 0; pause = indexPollFactor * s.Settle {
-		sleep(ctx, pause)
+		_ = sleep.For(ctx, pause)
 		if err := s.refresh(ctx); err != nil {
 			return err
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/excuse"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/seqset"
@@ -196,7 +197,7 @@ const maxWriteStall = 30
 
 // awaitWrite waits for the server to finish a record. The kernel can pause a write for long, but only between pages.
 func (s *scan) awaitWrite(ctx context.Context, id StreamID, number int) {
-	sleep(ctx, s.Settle)
+	_ = sleep.For(ctx, s.Settle)
 	if numbers, _, _ := s.blocks(id); len(numbers) == 0 || number != slices.Max(numbers) {
 		return // the server appends only to the last block
 	}
@@ -207,7 +208,7 @@ func (s *scan) awaitWrite(ctx context.Context, id StreamID, number int) {
 		if err != nil || info.Size()%int64(os.Getpagesize()) != 0 {
 			return
 		}
-		sleep(ctx, s.Settle)
+		_ = sleep.For(ctx, s.Settle)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 )
@@ -419,10 +420,8 @@ func poll(ctx context.Context, observe func() (Observation, func())) Verdict {
 		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < pollTime && polls > 1 {
 			break
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, pause) != nil {
 			return verdict
-		case <-time.After(pause):
 		}
 
 		next, releaseNext := observe()

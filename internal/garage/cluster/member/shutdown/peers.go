@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 const (
@@ -77,7 +78,7 @@ func (p *Peers) Disconnect(ctx context.Context, pod *corev1.Pod) {
 
 	if len(s.peers) > 0 {
 		log.Info("All peers have disconnected from a stopping Pod")
-		_ = observe.Pause(ctx, reconnectDelay)
+		_ = sleep.For(ctx, reconnectDelay)
 	}
 }
 
@@ -148,7 +149,7 @@ func (s stop) disconnect(ctx context.Context) bool {
 				// Other GarageClusters can connect to this one, such as edge gateways.
 				return lists.All(up, func(id adminapi.NodeID) bool { return slices.Contains(s.managed, id) })
 			}
-			_ = observe.Pause(ctx, probeDelay)
+			_ = sleep.For(ctx, probeDelay)
 		}
 		return false
 	})

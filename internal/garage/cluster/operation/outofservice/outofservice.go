@@ -38,6 +38,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	"github.com/holdfast-dev/holdfast/internal/kit/transaction"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -92,7 +93,7 @@ func stop(ctx context.Context, env step.Env, reread step.Rereader[Input], name s
 		if err := serving.Act(ctx, env.Client, node.Pod, serving.Leave); err != nil {
 			return err
 		}
-		return observe.Pause(ctx, rollout.EndpointRemovalDelay)
+		return sleep.For(ctx, rollout.EndpointRemovalDelay)
 	})
 	if err != nil {
 		return err

@@ -31,6 +31,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -50,7 +51,7 @@ func Run(
 		return plan, outcome.Continue()
 	}
 
-	actor := Actor{Applier: env.Applier, Now: env.Clock.Now, Pause: observe.Pause, Reread: step.Reread(env, snap, rebuild)}
+	actor := Actor{Applier: env.Applier, Now: env.Clock.Now, Pause: sleep.For, Reread: step.Reread(env, snap, rebuild)}
 	intend := func(ctx context.Context) error { return journal.Intend(ctx, plan) }
 	if err := actor.Act(ctx, snap.Cluster, snap.Rendered[plan.Action.Node], plan, intend); err != nil {
 		return plan, step.Fail(snap.Cluster, err)

@@ -37,6 +37,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 )
 
 // Input is the observed state that Decide works from.
@@ -256,7 +257,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 	if in.Started() {
 		// Waiting here is cheaper than another reconcile, which queries every node five times.
 		remaining := startDelay - env.Clock.Since(in.Round.StartedAt)
-		_ = observe.Pause(ctx, min(startDelay, remaining))
+		_ = sleep.For(ctx, min(startDelay, remaining))
 	}
 
 	now := env.Clock.Now() // no reply is older than this

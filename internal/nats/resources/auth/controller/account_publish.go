@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/nats-io/jwt/v2"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
@@ -243,10 +243,8 @@ func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExt
 	token, err := a.Sign(wanted, signer, mayExtend, a.Clock.Now())
 	if errors.Is(err, claims.ErrSameSecond) && a.signed {
 		// restrict has used this second. After a requeue, a steady stream of revocations could take every second.
-		select {
-		case <-time.After(untilNextSecond(a.Session)):
+		if sleep.For(ctx, untilNextSecond(a.Session)) == nil {
 			token, err = a.Sign(wanted, signer, mayExtend, a.Clock.Now())
-		case <-ctx.Done():
 		}
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/sleep"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub/agent"
@@ -208,7 +209,7 @@ func scan(
 			done = state.Done
 			onProgress(state.Progress)
 		}
-		awaitNextPoll(ctx)
+		_ = sleep.For(ctx, pollInterval)
 	}
 	return nil, ctx.Err()
 }
@@ -229,14 +230,7 @@ func awaitAgreement(ctx context.Context, patience time.Duration, observeGroup fu
 			problem = g
 		}
 		hasDiffered = hasDiffered || g.Reason != ""
-		awaitNextPoll(ctx)
+		_ = sleep.For(ctx, pollInterval)
 	}
 	return problem
-}
-
-func awaitNextPoll(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(pollInterval):
-	}
 }
