@@ -222,7 +222,7 @@ func restrictImports(applied *v1beta1.StaticAuth, wanted byName) {
 	// An import that the edit narrows continues in its new form, unless a server would refuse that beside the others.
 	for i := range applied.Accounts {
 		account := &applied.Accounts[i]
-		for _, from := range wanted[account.Name].Imports {
+		for _, from := range wanted.importParts(previous[account.Name]) {
 			isNarrowed := isAmong(from, previous[account.Name].Imports) && !isAmong(from, account.Imports)
 			if !isNarrowed || !wanted.permits(account.Name, from) {
 				continue
@@ -233,6 +233,27 @@ func restrictImports(applied *v1beta1.StaticAuth, wanted byName) {
 			}
 		}
 	}
+}
+
+// importParts returns the account's wanted imports, and then what each shares with a previous import and a wanted
+// export. An import with a local subject has no parts, because that refers to the wildcards of the whole subject.
+func (all byName) importParts(previous v1beta1.StaticAccount) []v1beta1.StaticImport {
+	parts := slices.Clone(all[previous.Name].Imports)
+	for _, from := range all[previous.Name].Imports {
+		for _, old := range previous.Imports {
+			shared, overlaps := wildcard.Intersect(from.Subject, old.Subject)
+			if !overlaps || from.LocalSubject != "" || old.LocalSubject != "" {
+				continue
+			}
+			for _, export := range all[from.Account].Exports {
+				part := from
+				if part.Subject, overlaps = wildcard.Intersect(shared, export.Subject); overlaps {
+					parts = append(parts, part)
+				}
+			}
+		}
+	}
+	return parts
 }
 
 // ignoreUnknownImporters clears each list of importers with an account that neither spec defines, because an invalid

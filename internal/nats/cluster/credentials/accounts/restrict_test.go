@@ -155,6 +155,12 @@ func TestRestriction(t *testing.T) {
 		"import narrowed": {
 			applied: everything, blocked: shared(export("x.1"), from("x.1")), want: shared(export("x.>"), from("x.1")),
 		},
+		"only the export narrowed": {
+			applied: everything, blocked: shared(export("x.1"), from("x.>")), want: shared(export("x.>"), from("x.1")),
+		},
+		"import moved in part": {
+			applied: everything, blocked: shared(export(">"), from("*.1")), want: shared(export("x.>"), from("x.1")),
+		},
 		"narrowed import is invalid": {
 			applied: everything,
 			blocked: shared(export("x.>"), `{account: A, type: Stream, subject: "x.*", localSubject: "z"}`),
