@@ -12,6 +12,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -38,7 +39,7 @@ func (l *lab) importsSubject(subject string) bool {
 }
 
 func TestWiderExportLosesNoMessage(t *testing.T) {
-	tier.FullOnly(t)
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := sharingLab(t, "Stream", "orders.eu.>")
 	exporter := l.connect(0, l.addUser("exporter", "exporter"))
@@ -62,7 +63,7 @@ func TestWiderExportLosesNoMessage(t *testing.T) {
 }
 
 func TestRefusedEditsKeepWhatBothSpecsShare(t *testing.T) {
-	tier.FullOnly(t)
+	tier.Exhaustive(t)
 	t.Parallel()
 	l := sharingLab(t, "Service", "orders.eu.>")
 	l.serve(l.connect(0, l.addUser("exporter", "exporter")), "orders.>")
@@ -76,12 +77,23 @@ func TestRefusedEditsKeepWhatBothSpecsShare(t *testing.T) {
 		before := l.account("importer").JWT
 		l.edit(accountKind, "importer", fmt.Sprintf("limits: {connections: %d}", connections))
 		l.Eventually(l.account).WithArguments("importer").ShouldNot(gomega.HaveField("JWT", before))
-		l.awaitDistributed("importer")
+		l.Eventually(func() bool {
+			account := l.account("importer")
+			return storedJWT(l.servers[0], account.PublicKey) == account.JWT
+		}).Should(gomega.BeTrue())
 	}
 
-	for _, edit := range []string{exportOf("Service", "orders. eu.>"), exportOf("Service", "orders.>") + ", " + refusedEdit} {
+	for _, edit := range []string{
+		exportOf("Service", "orders. eu.>"),
+		`exports: [{name: orders, type: Service, subject: "orders.eu.>"}], ` + refusedEdit, // becomes public
+		exportOf("Service", "orders.>"),
+	} {
 		t.Log("The exporter's edit is refused: ", edit)
 		l.edit(accountKind, "exporter", edit)
+		l.Eventually(func() bool {
+			account := env.Get(l, "exporter", &v1beta1.NatsAccount{})
+			return account.Status.ObservedGeneration == account.Generation
+		}).Should(gomega.BeTrue())
 		l.awaitReady(accountKind, "exporter", v1beta1.ReasonInvalidJWT)
 		awaitImporter()
 		l.awaitReply(importer, "orders.eu.new", "served")

@@ -128,6 +128,6 @@ func TestPlanChecksAccountsAndUsersAgainstGrants(t *testing.T) {
 	w.expect(w.planLine(hubAccount.with("roles: [{name: spare}]")), cli.ExitLoss, "role reader")
 
 	importer := ownAccount.named("importer").with("imports: [{accountRef: {kind: NatsAccount, name: new}, export: news}]")
-	w.expect(w.planLine(importer), cli.ExitNo, "Some imports are omitted")
+	w.expect(w.planLine(importer), cli.ExitNo, "Some imports are not applied")
 	w.expect(w.planLine(importer, hubAccount.named("new")), 0)
 }

@@ -36,7 +36,7 @@ type Exporters struct {
 // Imports are the imports that an account is allowed.
 type Imports struct {
 	Allowed jwt.Imports
-	// Omitted is a problem that lists the other imports, or nil. Denied is true if one of them lacks a grant.
+	// Omitted is a problem that lists the imports that are not applied, or nil. Denied is true if one of them lacks a grant.
 	Omitted error
 	Denied  bool
 	// Retiring is true if a retiring key signed one of the activation tokens.
@@ -55,7 +55,7 @@ func (s *State) ResolveImports(exporters Exporters) (result Imports) {
 
 	if len(problems) > 0 {
 		result.Omitted = resource.Waiting(v1beta1.ReasonImportsUnresolved,
-			"Some imports are omitted. %s.", msgfmt.Reasons(problems)).
+			"Some imports are not applied. %s.", msgfmt.Reasons(problems)).
 			With(wait.EditSpec("Correct spec.imports, or create the accounts, exports and grants that it needs"))
 	}
 	return result
@@ -105,7 +105,8 @@ func (s *State) addForeignImport(to *Imports, name string, spec v1beta1.Import, 
 	return nil
 }
 
-// addImport adds an import from a managed account, with an activation token if the export is private.
+// addImport adds an import from a managed account, with an activation token if the export is private. An invalid
+// edit of the import returns an error, and keeps the previous import.
 func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporter refs.Account, from Exporters) error {
 	previous := s.previousImport(name)
 	export, err := s.findExport(exporter, spec.Export)
@@ -121,10 +122,19 @@ func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporte
 	}
 
 	imported := claims.Import(name, key, export, spec.LocalSubject)
-	if imported.Subject != previous.Subject {
-		claims.LimitToSigned(imported, &previous, export.Name, claims.SignedExports(exporter.JWT))
+	invalid := claims.ValidateImport(s.Status.PublicKey, imported)
+	isPrivate := export.Access == v1beta1.AccessPrivate
+	wasPrivate := previous.Token != ""
+
+	// The exporter's JWT lags behind its spec while an edit waits or is refused.
+	if invalid != nil || imported.Subject != previous.Subject || (wasPrivate && !isPrivate) {
+		signed := claims.SignedExports(exporter.JWT)
+		imported = claims.WorkingImport(imported, &previous, signed)
+		running := claims.ExportFor(imported, signed)
+		isPrivate = isPrivate || (wasPrivate && running != nil && running.TokenReq)
 	}
-	if export.Access == v1beta1.AccessPrivate && from.Signers != nil {
+
+	if isPrivate && from.Signers != nil {
 		signers, unread := from.Signers(exporter)
 		signer := activationSigner(exporter, signers, previous.Token)
 		imported.Token = previous.Token
@@ -146,7 +156,7 @@ func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporte
 	}
 
 	to.Allowed.Add(imported)
-	return nil
+	return invalid
 }
 
 func (s *State) previousImport(name string) jwt.Import {

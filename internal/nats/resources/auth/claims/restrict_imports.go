@@ -6,6 +6,7 @@ import (
 
 	"github.com/nats-io/jwt/v2"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
 )
 
@@ -90,17 +91,30 @@ func SignedExports(token string) jwt.Exports {
 	return account.Exports
 }
 
-// LimitToSigned limits a new or changed import to the named export in the exporter's JWT, which lags behind a spec that
-// waits or is refused. The servers ignore all of an import that asks for more.
-func LimitToSigned(wanted, previous *jwt.Import, name string, signed jwt.Exports) {
-	i := slices.IndexFunc(signed, func(e *jwt.Export) bool { return e.Name == name && e.Type == wanted.Type })
-	switch {
-	case i < 0:
-	case isSubject(wanted.Subject) && wildcard.Covers(signed[i].Subject, wanted.Subject):
-	case isSubject(wanted.Subject) && ValidateImport("" /* importer */, wanted) != nil: // the caller reports it
-	case previous.Subject != "" && wildcard.Covers(signed[i].Subject, previous.Subject):
-		wanted.Subject, wanted.LocalSubject = previous.Subject, previous.LocalSubject
-	case wanted.LocalSubject == "":
-		wanted.Subject = signed[i].Subject
+// ExportFor returns the export that covers all of the import, or nil.
+func ExportFor(imported *jwt.Import, exports jwt.Exports) *jwt.Export {
+	return lists.FirstOrZero(exports, func(export *jwt.Export) bool {
+		return export.Type == imported.Type && wildcard.Covers(export.Subject, imported.Subject)
+	})
+}
+
+// WorkingImport returns wanted, unless the servers would ignore it, because it is invalid or asks for more than the
+// signed exports. It then returns the part of previous that is still wanted, if there is one, without its token.
+func WorkingImport(wanted, previous *jwt.Import, signed jwt.Exports) *jwt.Import {
+	limit := *wanted
+	switch { // an invalid value removes nothing
+	case !isSubject(wanted.Subject):
+		limit.Subject = previous.Subject
+	case ValidateImport("" /* importer */, wanted) != nil:
+		limit.LocalSubject = previous.LocalSubject
+	case ExportFor(wanted, signed) != nil:
+		return wanted
 	}
+
+	parts := importParts(previous, jwt.Imports{&limit})
+	if len(parts) == 0 {
+		return wanted
+	}
+	parts[0].Token = ""
+	return parts[0]
 }

@@ -47,22 +47,28 @@ func TestRetainImportsKeepsWhatBothAllow(t *testing.T) {
 	}
 }
 
-func TestLimitToSigned(t *testing.T) {
+func TestWorkingImport(t *testing.T) {
 	for name, tc := range map[string]struct{ previous, signed, wanted, want string }{
-		"signed":                 {"a.b", "a.*", "a.*", "a.*"},
-		"narrower":               {"a.*", "a.*", "a.b", "a.b"},
-		"wider":                  {"a.b.>=x.b.>", "a.b.>", "a.>=x.>", "a.b.>=x.b.>"},
-		"invalid":                {"a.b", "a.b", "a..b", "a.b"},
-		"overlapping":            {"a.*.c", "a.b.c", "a.b.*", "a.b.c"},
-		"invalid local subject":  {"a.b=x", "a.b", "a.*=x", "a.*=x"},
-		"a part would be misled": {"c", "a.b.>", "a.>=x.>", "a.>=x.>"},
+		"signed":                {"a.b", "a.*", "a.*", "a.*"},
+		"narrower":              {"a.*", "a.*", "a.b", "a.b"},
+		"wider":                 {"a.b.>=x.b.>", "a.b.>", "a.>=x.>", "a.b.>=x.b.>"},
+		"overlapping":           {"a.*.c", "a.b.c", "a.b.*", "a.b.c"},
+		"moved":                 {"secret", "secret", "public", "public"},
+		"split":                 {"a.>", "a.eu a.us", "a.us", "a.us"},
+		"invalid":               {"a.b=x", "a.b", "a..b=x", "a.b=x"},
+		"invalid and new":       {"", "secret", "a..b", "a..b"},
+		"wider and new":         {"", "a.b", "a.*", "a.*"},
+		"invalid local subject": {"a.b=x", "a.*", "a.*=x", "a.b=x"},
 	} {
-		got := importsOf(tc.wanted)
-		signed := jwt.Exports{{Name: "e", Type: jwt.Service, Subject: jwt.Subject(tc.signed)}}
+		previous := append(importsOf(tc.previous), &jwt.Import{})[0]
+		var signed jwt.Exports
+		for _, export := range importsOf(tc.signed) {
+			signed.Add(&jwt.Export{Type: jwt.Service, Subject: export.Subject})
+		}
 
-		LimitToSigned(got[0], importsOf(tc.previous)[0], "e", signed)
+		got := WorkingImport(importsOf(tc.wanted)[0], previous, signed)
 
-		if diff := cmp.Diff(importsOf(tc.want), got); diff != "" {
+		if diff := cmp.Diff(importsOf(tc.want)[0], got); diff != "" {
 			t.Errorf("%s: (-want +got)\n%s", name, diff)
 		}
 	}
