@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// refusedEdit makes the spec of an account invalid.
-const refusedEdit = `mappings: [{source: "a b", destinations: [{subject: c}]}]`
+// refusedEdit makes the spec of an account invalid, because it maps reserved subjects.
+const refusedEdit = `mappings: [{source: ">", destinations: [{subject: c}]}]`
 
 // sharingLab has an account named exporter, which exports the subject, and one named importer.
 func sharingLab(t *testing.T, kind, subject string) *lab {
