@@ -235,22 +235,41 @@ func restrictImports(applied *v1beta1.StaticAuth, wanted byName) {
 	}
 }
 
-// importParts returns the account's wanted imports, and then what each shares with a previous import and a wanted
-// export. An import with a local subject has no parts, because that refers to the wildcards of the whole subject.
+// importParts returns the account's wanted imports, and then the parts of them that it had and that are still exported.
 func (all byName) importParts(previous v1beta1.StaticAccount) []v1beta1.StaticImport {
-	parts := slices.Clone(all[previous.Name].Imports)
-	for _, from := range all[previous.Name].Imports {
+	wanted := all[previous.Name].Imports
+	parts := slices.Clone(wanted)
+	for _, from := range wanted {
 		for _, old := range previous.Imports {
-			shared, overlaps := wildcard.Intersect(from.Subject, old.Subject)
-			if !overlaps || from.LocalSubject != "" || old.LocalSubject != "" {
-				continue
-			}
-			for _, export := range all[from.Account].Exports {
-				part := from
-				if part.Subject, overlaps = wildcard.Intersect(shared, export.Subject); overlaps {
-					parts = append(parts, part)
-				}
-			}
+			parts = append(parts, all.sharedParts(previous.Name, old, from)...)
+		}
+	}
+	return parts
+}
+
+// sharedParts returns the exported subjects that two imports have under the same local name. No two parts overlap,
+// because a message would then arrive twice.
+func (all byName) sharedParts(importer v1beta1.AccountName, old, from v1beta1.StaticImport) []v1beta1.StaticImport {
+	shared, overlaps := wildcard.Intersect(old.Subject, from.Subject)
+	if !overlaps {
+		return nil
+	}
+
+	var parts []v1beta1.StaticImport
+	for _, export := range all[from.Account].Exports {
+		part := from
+		if part.Subject, overlaps = wildcard.Intersect(shared, export.Subject); !overlaps {
+			continue
+		}
+		name := wildcard.Rename(old.Subject, old.LocalSubject, part.Subject)
+		if from.LocalSubject != "" {
+			part.LocalSubject = wildcard.Rename(from.Subject, from.LocalSubject, part.Subject)
+		}
+
+		others := lists.Filter(parts, func(p v1beta1.StaticImport) bool { return !wildcard.Covers(part.Subject, p.Subject) })
+		isApart := lists.All(others, func(p v1beta1.StaticImport) bool { return !wildcard.Overlap(part.Subject, p.Subject) })
+		if isApart && local(part) == name && all.permits(importer, part) {
+			parts = append(others, part) //nolint:gocritic // it replaces the parts that it covers
 		}
 	}
 	return parts

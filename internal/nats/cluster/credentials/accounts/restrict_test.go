@@ -26,6 +26,9 @@ func TestRestriction(t *testing.T) {
 		return global(`{name: u, passwordSecretRef: {name: s, key: u}, ` + fields + `}`)
 	}
 	inA := func(users string) string { return `accounts: [{name: A, users: [` + users + `]}]` }
+	renamed := func(subject, local string) string {
+		return `{account: A, type: Stream, subject: "` + subject + `", localSubject: "` + local + `"}`
+	}
 	shared := func(exported, imported string) string {
 		return `accounts: [{name: A, exports: [` + exported + `]}, {name: B, imports: [` + imported + `]}]`
 	}
@@ -157,6 +160,16 @@ func TestRestriction(t *testing.T) {
 		},
 		"only the export narrowed": {
 			applied: everything, blocked: shared(export("x.1"), from("x.>")), want: shared(export("x.>"), from("x.1")),
+		},
+		"only the export narrowed, under a local name": {
+			applied: shared(export("x.>"), renamed("x.>", "y.>")),
+			blocked: shared(export("x.1.>"), renamed("x.>", "y.>")),
+			want:    shared(export("x.>"), renamed("x.1.>", "y.1.>")),
+		},
+		"export split into overlapping parts": {
+			applied: everything,
+			blocked: shared(export("x.eu.1")+","+export("x.eu.>")+","+export("x.*.new"), from("x.>")),
+			want:    shared(export("x.>"), from("x.eu.>")),
 		},
 		"import moved in part": {
 			applied: everything, blocked: shared(export(">"), from("*.1")), want: shared(export("x.>"), from("x.1")),

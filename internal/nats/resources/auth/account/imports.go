@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
 )
 
 // Exporters gives access to the accounts that an account imports from.
@@ -93,6 +94,9 @@ func (s *State) addForeignImport(to *Imports, name string, spec v1beta1.Import, 
 	imported := claims.Import(name, spec.PublicKey, export, spec.LocalSubject)
 	imported.Token = strings.TrimSpace(spec.ActivationToken)
 	if err := claims.ValidateImport(s.Status.PublicKey, imported); err != nil {
+		if previous := s.previousImport(name); previous.Account == spec.PublicKey { // an invalid value removes nothing
+			to.Allowed.Add(&previous)
+		}
 		return err
 	}
 
@@ -131,7 +135,8 @@ func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporte
 		signed := claims.SignedExports(exporter.JWT)
 		imported = claims.WorkingImport(imported, &previous, signed)
 		running := claims.ExportFor(imported, signed)
-		isPrivate = isPrivate || (wasPrivate && running != nil && running.TokenReq)
+		hadToken := wasPrivate && wildcard.Covers(previous.Subject, imported.Subject)
+		isPrivate = isPrivate || (hadToken && running != nil && running.TokenReq)
 	}
 
 	if isPrivate && from.Signers != nil {

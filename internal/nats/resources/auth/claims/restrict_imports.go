@@ -48,7 +48,7 @@ func wholeImport(imported *jwt.Import, allowed jwt.Imports) *jwt.Import {
 	return nil
 }
 
-// importParts returns what the import shares with each allowed one.
+// importParts returns what the import shares with each allowed one, under its previous local name.
 func importParts(imported *jwt.Import, allowed jwt.Imports) (parts jwt.Imports) {
 	for _, next := range allowed {
 		subject, overlaps := wildcard.Intersect(imported.Subject, next.Subject)
@@ -59,16 +59,16 @@ func importParts(imported *jwt.Import, allowed jwt.Imports) (parts jwt.Imports) 
 		part := *imported
 		part.Subject = subject
 		part.Token = cmp.Or(next.Token, imported.Token)
-		if subject != imported.Subject {
-			part.LocalSubject = next.LocalSubject
+		local := wildcard.Rename(imported.Subject, imported.LocalSubject, subject)
+		if subject != imported.Subject && imported.LocalSubject != "" {
+			part.LocalSubject = local
 		}
 
-		// A local subject refers to the wildcards of the whole subject, and a part must keep its name under both imports.
-		isDivisible := subject == imported.Subject || subject == next.Subject || part.LocalSubject == ""
-		local, _ := wildcard.Intersect(localPattern(imported), localPattern(next))
+		// Another import takes over a part only under the same local name.
+		isContinued := next.Name == imported.Name || local == wildcard.Rename(next.Subject, next.LocalSubject, subject)
 		if next.Subject == imported.Subject {
 			parts = slices.Insert(parts, 0, &part)
-		} else if isDivisible && localPattern(&part) == local && part.To == "" {
+		} else if isContinued && part.To == "" {
 			parts.Add(&part)
 		}
 	}
@@ -101,16 +101,14 @@ func ExportFor(imported *jwt.Import, exports jwt.Exports) *jwt.Export {
 // WorkingImport returns wanted, unless the servers would ignore it, because it is invalid or asks for more than the
 // signed exports. It then returns the part of previous that is still wanted, if there is one, without its token.
 func WorkingImport(wanted, previous *jwt.Import, signed jwt.Exports) *jwt.Import {
-	limit := *wanted
-	switch { // an invalid value removes nothing
-	case !isSubject(wanted.Subject):
-		limit.Subject = previous.Subject
-	case ValidateImport("" /* importer */, wanted) != nil:
-		limit.LocalSubject = previous.LocalSubject
-	case ExportFor(wanted, signed) != nil:
+	if ValidateImport("" /* importer */, wanted) == nil && ExportFor(wanted, signed) != nil {
 		return wanted
 	}
 
+	limit := *wanted
+	if !isSubject(wanted.Subject) { // an invalid value removes nothing
+		limit.Subject = previous.Subject
+	}
 	parts := importParts(previous, jwt.Imports{&limit})
 	if len(parts) == 0 {
 		return wanted

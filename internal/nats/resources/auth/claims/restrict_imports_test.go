@@ -5,15 +5,19 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/nats-io/jwt/v2"
 )
+
+var ignoreName = cmpopts.IgnoreFields(jwt.Import{}, "Name")
 
 // importsOf parses a list of subjects, each with an optional local subject after "=".
 func importsOf(list string) (imports jwt.Imports) {
 	for entry := range strings.FieldsSeq(list) {
 		subject, local, _ := strings.Cut(entry, "=")
 		imports.Add(&jwt.Import{
-			Account: "A", Type: jwt.Service, Subject: jwt.Subject(subject), LocalSubject: jwt.RenamingSubject(local),
+			Name: entry, Account: "A", Type: jwt.Service,
+			Subject: jwt.Subject(subject), LocalSubject: jwt.RenamingSubject(local),
 		})
 	}
 	return imports
@@ -28,8 +32,9 @@ func TestRetainImportsKeepsWhatBothAllow(t *testing.T) {
 		"overlapping":              {"a.*.c", "a.b.*", "a.b.c"},
 		"renamed":                  {"a.*=x.*", "a.*=y.*", "a.*=x.*"},
 		"renamed and wider":        {"a.b.>=x.b.>", "a.>=x.>", "a.b.>=x.b.>"},
-		"renamed and narrower":     {"a.*.*=x.$2.$1", "a.b.*=x.$1.b", "a.b.*=x.$1.b"},
-		"renamed and overlapping":  {"a.*.c=x.*", "a.b.*=x.*", ""},
+		"renamed and narrower":     {"a.*.*=x.$2.$1", "a.b.*=x.$1.b", "a.b.*=x.*.b"},
+		"renamed and overlapping":  {"a.*.c=x.*.c", "a.b.*=x.b.*", "a.b.c=x.b.c"},
+		"narrower with new names":  {"a.>=x.>", "a.b.>=x.>", ""},
 		"narrower at another name": {"a.>", "a.b.>=x.>", ""},
 		"removed beside a wider":   {"a.b=x a.*", "a.*", "a.*"},
 		"removed beside a partial": {"a.*.c a.b.*", "a.b.*", "a.b.*"},
@@ -38,7 +43,7 @@ func TestRetainImportsKeepsWhatBothAllow(t *testing.T) {
 
 		got := RetainImports(previous, importsOf(tc.allowed))
 
-		if diff := cmp.Diff(importsOf(tc.want), got); diff != "" {
+		if diff := cmp.Diff(importsOf(tc.want), got, ignoreName); diff != "" {
 			t.Errorf("%s: (-want +got)\n%s", name, diff)
 		}
 		if narrows := NarrowsImports(previous, got); narrows != (tc.want != tc.previous) {
@@ -58,6 +63,7 @@ func TestWorkingImport(t *testing.T) {
 		"invalid":               {"a.b=x", "a.b", "a..b=x", "a.b=x"},
 		"invalid and new":       {"", "secret", "a..b", "a..b"},
 		"wider and new":         {"", "a.b", "a.*", "a.*"},
+		"narrower than local":   {"a.*=in.*", "a.eu", "a.eu=in.*", "a.eu=in.eu"},
 		"invalid local subject": {"a.b=x", "a.*", "a.*=x", "a.b=x"},
 	} {
 		previous := append(importsOf(tc.previous), &jwt.Import{})[0]
@@ -66,9 +72,12 @@ func TestWorkingImport(t *testing.T) {
 			signed.Add(&jwt.Export{Type: jwt.Service, Subject: export.Subject})
 		}
 
-		got := WorkingImport(importsOf(tc.wanted)[0], previous, signed)
+		wanted := importsOf(tc.wanted)[0]
+		previous.Name = wanted.Name
 
-		if diff := cmp.Diff(importsOf(tc.want)[0], got); diff != "" {
+		got := WorkingImport(wanted, previous, signed)
+
+		if diff := cmp.Diff(importsOf(tc.want)[0], got, ignoreName); diff != "" {
 			t.Errorf("%s: (-want +got)\n%s", name, diff)
 		}
 	}
