@@ -14,9 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
@@ -58,13 +56,13 @@ func (b Backup) part(number int) *corev1.Secret {
 }
 
 // Save stores the objects, unless the backup exists.
-func (b Backup) Save(ctx context.Context, objects ...client.Object) error {
+func (b Backup) Save(ctx context.Context, objects []unstructured.Unstructured) error {
 	first := b.part(0)
 	if err := b.Client.Get(ctx, client.ObjectKeyFromObject(first), first); !apierrors.IsNotFound(err) {
-		return b.Client.Get(ctx, client.ObjectKeyFromObject(first), first)
+		return err
 	}
 
-	data, err := b.encode(objects)
+	data, err := encode(objects)
 	if err != nil {
 		return err
 	}
@@ -85,18 +83,7 @@ func (b Backup) Save(ctx context.Context, objects ...client.Object) error {
 	return nil
 }
 
-func (b Backup) encode(objects []client.Object) ([]byte, error) {
-	var items []runtime.Object
-	for _, object := range objects {
-		kind, err := apiutil.GVKForObject(object, b.Client.Scheme())
-		if err != nil {
-			return nil, err
-		}
-		item := object.DeepCopyObject()
-		item.GetObjectKind().SetGroupVersionKind(kind)
-		items = append(items, item)
-	}
-
+func encode(items []unstructured.Unstructured) ([]byte, error) {
 	var data bytes.Buffer
 	zip := gzip.NewWriter(&data)
 	encodeErr := json.NewEncoder(zip).Encode(map[string]any{"apiVersion": "v1", "kind": "List", "items": items})

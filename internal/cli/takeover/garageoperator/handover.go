@@ -135,7 +135,11 @@ func (s *Source) handOver(ctx context.Context) error {
 			}
 		}
 	}
-	return s.record(recordDone).Save(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: recordDone}})
+
+	var marker object
+	marker.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(kindConfigMap))
+	marker.SetName(recordDone)
+	return s.record(recordDone).Save(ctx, objects{marker})
 }
 
 // handOverChildren edits the PVCs, and the objects that a resource controls.

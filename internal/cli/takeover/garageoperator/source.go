@@ -224,7 +224,7 @@ func (s *Source) back() []takeover.Step {
 }
 
 func (s *Source) saveOperator(ctx context.Context) error {
-	return s.record(recordOperator).Save(ctx, s.operator.all()...)
+	return s.record(recordOperator).Save(ctx, s.operator)
 }
 
 func (s *Source) saveObjects(ctx context.Context) error {
@@ -238,5 +238,5 @@ func (s *Source) saveObjects(ctx context.Context) error {
 	if len(plan.Blockers) > 0 {
 		return fmt.Errorf("%s. To start garage-operator again, use --rollback", strings.Join(plan.Blockers, ". "))
 	}
-	return s.record(recordObjects).Save(ctx, s.objects.all()...)
+	return s.record(recordObjects).Save(ctx, s.objects)
 }

@@ -23,11 +23,6 @@ import (
 )
 
 func (r *run) steps() []takeover.Step {
-	var kept []string
-	for _, object := range r.kept() {
-		kept = append(kept, object.GetKind()+" "+object.GetName())
-	}
-
 	steps := []takeover.Step{{Name: "Save the originals in Secret " + r.backup().Name, Run: r.save}, r.tokenStep()}
 	if len(r.literals) > 0 {
 		steps = append(steps, takeover.Step{
@@ -37,7 +32,7 @@ func (r *run) steps() []takeover.Step {
 	}
 
 	return slices.Concat(steps, []takeover.Step{
-		{Name: "Remove from the release, without deleting them: " + strings.Join(kept, ", "), Run: r.detach},
+		{Name: "Remove from the release, without deleting them: " + r.kept().Names(), Run: r.detach},
 		{Name: "Replace StatefulSet " + r.set.Name + " with a placeholder, and leave its Pods running", Run: r.replaceSet},
 		{Name: "Label the Pods, PVCs and Services for the operator", Run: r.handOver},
 	}, r.finalSteps())
@@ -56,11 +51,7 @@ func (r *run) finalSteps() []takeover.Step {
 }
 
 func (r *run) save(ctx context.Context) error {
-	var all []client.Object
-	for _, object := range slices.Concat(r.all, r.manifests) {
-		all = append(all, &object)
-	}
-	return r.backup().Save(ctx, all...)
+	return r.backup().Save(ctx, slices.Concat(r.all, r.manifests))
 }
 
 func (r *run) storeLiterals(ctx context.Context) error {

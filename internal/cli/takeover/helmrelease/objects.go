@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/export"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
@@ -29,12 +30,17 @@ func (o Objects) OfKind(kind string) Objects {
 
 // Get returns the object with the kind and name, or nil.
 func (o Objects) Get(kind, name string) *unstructured.Unstructured {
-	for i := range o {
-		if o[i].GetKind() == kind && o[i].GetName() == name {
-			return &o[i]
-		}
-	}
-	return nil
+	return lists.Find(o, func(object unstructured.Unstructured) bool {
+		return object.GetKind() == kind && object.GetName() == name
+	})
+}
+
+// Names lists the kind and name of each object, such as "Service nats, Secret users".
+func (o Objects) Names() string {
+	names := lists.Map(o, func(object unstructured.Unstructured) string {
+		return object.GetKind() + " " + object.GetName()
+	})
+	return strings.Join(names, ", ")
 }
 
 // Typed converts an object that the API server returned. It returns nil for nil.

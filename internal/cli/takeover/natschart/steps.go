@@ -27,14 +27,9 @@ import (
 )
 
 func (r *run) steps() []takeover.Step {
-	var kept []string
-	for _, object := range r.kept() {
-		kept = append(kept, object.GetKind()+" "+object.GetName())
-	}
-
 	steps := []takeover.Step{
 		{Name: "Save the originals in Secret " + r.backup().Name, Run: r.save},
-		{Name: "Remove from the release, without deleting them: " + strings.Join(kept, ", "), Run: r.detach},
+		{Name: "Remove from the release, without deleting them: " + r.kept().Names(), Run: r.detach},
 		{Name: "Retain the volumes, and label the Pods and Services for the operator", Run: r.handOver},
 		{Name: "Create NatsCluster " + r.set.Name + ", whose Pods wait for their volumes", Run: r.create},
 	}
@@ -59,11 +54,7 @@ func (r *run) finalSteps() []takeover.Step {
 }
 
 func (r *run) save(ctx context.Context) error {
-	var all []client.Object
-	for _, object := range slices.Concat(objects{r.inputs.object()}, r.originals, r.created) {
-		all = append(all, &object)
-	}
-	return r.backup().Save(ctx, all...)
+	return r.backup().Save(ctx, slices.Concat(objects{r.inputs.object()}, r.originals, r.created))
 }
 
 func (r *run) detach(ctx context.Context) error { return r.helm().Detach(ctx, r.originals, r.kept()) }
