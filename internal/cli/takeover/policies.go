@@ -102,3 +102,14 @@ func peersOf(policy networkingv1.NetworkPolicySpec) []networkingv1.NetworkPolicy
 	}
 	return peers
 }
+
+// PortsOf returns the ports of all ingress and egress rules.
+func PortsOf(policy networkingv1.NetworkPolicySpec) (ports []networkingv1.NetworkPolicyPort) {
+	for _, rule := range policy.Ingress {
+		ports = append(ports, rule.Ports...)
+	}
+	for _, rule := range policy.Egress {
+		ports = append(ports, rule.Ports...)
+	}
+	return ports
+}

@@ -224,14 +224,7 @@ func (c *conversion) checkService(service corev1.Service) {
 }
 
 func (c *conversion) checkPolicy(policy networkingv1.NetworkPolicy) {
-	var ports []networkingv1.NetworkPolicyPort
-	for _, rule := range policy.Spec.Ingress {
-		ports = append(ports, rule.Ports...)
-	}
-
-	for _, rule := range policy.Spec.Egress {
-		ports = append(ports, rule.Ports...)
-	}
+	ports := takeover.PortsOf(policy.Spec)
 	if slices.ContainsFunc(ports, func(p networkingv1.NetworkPolicyPort) bool { return c.losesName(deref(p.Port)) }) {
 		c.plan.Block("NetworkPolicy %s has a port name that the Pods will not have. Use the number", policy.Name)
 	}

@@ -78,15 +78,7 @@ func targetsRenamedPort(port corev1.ServicePort) bool {
 }
 
 func hasRenamedPort(policy networkingv1.NetworkPolicySpec) bool {
-	var ports []networkingv1.NetworkPolicyPort
-	for _, rule := range policy.Ingress {
-		ports = append(ports, rule.Ports...)
-	}
-	for _, rule := range policy.Egress {
-		ports = append(ports, rule.Ports...)
-	}
-
-	return slices.ContainsFunc(ports, func(port networkingv1.NetworkPolicyPort) bool {
+	return slices.ContainsFunc(takeover.PortsOf(policy), func(port networkingv1.NetworkPolicyPort) bool {
 		return port.Port != nil && slices.Contains(renamedPorts, port.Port.StrVal)
 	})
 }
