@@ -3,7 +3,6 @@ package plan
 import (
 	"context"
 	"errors"
-	"reflect"
 	"strings"
 
 	"github.com/nats-io/jwt/v2"
@@ -71,7 +70,7 @@ func (c jetStreamCommit) Forecast(ctx context.Context, key client.ObjectKey) (*f
 
 // Edits implements the Commit of the JetStream controller.
 func (c jetStreamCommit) Edits(cluster *natscluster.NatsCluster) bool {
-	planned := c.objects[objectID{kind: reflect.TypeOf(cluster), ObjectKey: client.ObjectKeyFromObject(cluster)}]
+	planned := c.find(client.ObjectKeyFromObject(cluster), cluster)
 	return planned != nil && planned.GetGeneration() != cluster.Generation
 }
 
@@ -112,7 +111,7 @@ func (p Planner) userOf(ctx context.Context, connection *natsv1beta1.NatsConnect
 
 // plannedLimits returns the JetStream limits of an account that the commit creates or edits, and otherwise nil.
 func (p Planner) plannedLimits(ctx context.Context, id refs.ID) *jsapi.Account {
-	planned := p.commit.objects[objectID{kind: reflect.TypeOf(refs.EmptyAccount(id.Kind)), ObjectKey: id.ObjectKey}]
+	planned := p.commit.find(id.ObjectKey, refs.EmptyAccount(id.Kind))
 	account, isAccount := planned.(*natsauth.NatsAccount)
 	if !isAccount || account.Generation == account.Status.ObservedGeneration {
 		return nil

@@ -32,15 +32,9 @@ func (p Planner) checkGrants(ctx context.Context, object *Object, accepted clien
 	planned := overlay{Client: p.Session.Client, commit: p.commit, self: accepted}
 	denied, refusals, err := authorize(ctx, planned, accepted)
 	object.Grants = managed.GrantManifests(denied)
-	failures := []error{err}
-	for _, result := range sources.CheckLogins(ctx, committed{p.commit}, accepted) {
-		if refusal := describeDenial(result); refusal != "" {
-			refusals = append(refusals, refusal)
-		} else {
-			failures = append(failures, result)
-		}
-	}
-	if err := cmp.Or(failures...); err != nil {
+	logins, loginsErr := splitResults(sources.CheckLogins(ctx, committed{p.commit}, accepted))
+	refusals = append(refusals, logins...)
+	if err := cmp.Or(err, loginsErr); err != nil {
 		object.Steps.Fail(fmt.Errorf("the grants cannot be checked: %w", err))
 	}
 
@@ -69,6 +63,14 @@ func authorize(
 	for _, target := range refs.Targets(object) {
 		results = append(results, refs.Authorize(ctx, reader, object, target))
 	}
+	others, othersErr := splitResults(results)
+
+	// A controller's advice for a denied read is about its own role, but here the user lacks the permission.
+	return denied, append(refusals, others...), cmp.Or(reader.Denied(), err, othersErr)
+}
+
+// splitResults returns a message for each check that has refused a reference, and the first other error.
+func splitResults(results []error) (refusals []string, err error) {
 	for _, result := range results {
 		if refusal := describeDenial(result); refusal != "" {
 			refusals = append(refusals, refusal)
@@ -76,9 +78,7 @@ func authorize(
 			err = cmp.Or(err, result)
 		}
 	}
-
-	// A controller's advice for a denied read is about its own role, but here the user lacks the permission.
-	return denied, refusals, cmp.Or(reader.Denied(), err)
+	return refusals, err
 }
 
 // describeDenial returns the missing or insufficient grant that err stands for, or "".

@@ -34,11 +34,7 @@ func (p Planner) ignoredSettings(ctx context.Context, object *Object, accepted c
 func (p Planner) mayHaveStatefulNodes(ctx context.Context, cluster *v1beta2.GarageCluster) bool {
 	var nodes garagev1beta1.GarageNodeList
 	err := p.Session.List(ctx, &nodes, client.InNamespace(cluster.Namespace))
-	for _, planned := range p.commit.objects {
-		if node, isNode := planned.(*garagev1beta1.GarageNode); isNode && node.Namespace == cluster.Namespace {
-			nodes.Items = append(nodes.Items, *node)
-		}
-	}
+	nodes.Items = append(nodes.Items, withPlanned[garagev1beta1.GarageNode](p.commit, cluster.Namespace, nil)...)
 
 	return err != nil || slices.ContainsFunc(nodes.Items, func(node garagev1beta1.GarageNode) bool {
 		return node.Spec.ClusterRef.Name == cluster.Name && garagerender.IsStatefulStorage(&node)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 
-	networkingv1 "k8s.io/api/networking/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -55,15 +54,4 @@ func (p Planner) describeIsolation(ctx context.Context, object client.Object) st
 		p.Warn("the operator makes a check that this prediction leaves out: " + err.Error())
 	}
 	return result.DescribeClosed(cluster)
-}
-
-// addPolicies adds the commit's NetworkPolicies of a namespace to the list, in place of their stored versions.
-func (c commit) addPolicies(list *networkingv1.NetworkPolicyList, namespace string) {
-	for _, object := range c.objects {
-		planned, isPolicy := object.(*networkingv1.NetworkPolicy)
-		if isPolicy && planned.Namespace == namespace {
-			isOld := func(policy networkingv1.NetworkPolicy) bool { return policy.Name == planned.Name }
-			list.Items = append(slices.DeleteFunc(list.Items, isOld), *planned)
-		}
-	}
 }

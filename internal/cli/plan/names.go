@@ -9,6 +9,7 @@ import (
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
 	garagemanaged "github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -51,9 +52,7 @@ func claimsOf(accepted client.Object) (wanted []claim) {
 		}
 	case *natsjetstream.NatsStream, *natsjetstream.NatsKeyValue, *natsjetstream.NatsObjectStore:
 		view := managed.View(typed)
-		ref := view.ConnectionRef
-		connection := client.ObjectKey{Namespace: ref.NamespaceFrom(namespace.Namespace), Name: ref.Name}
-		wanted = []claim{{noun: "stream", name: view.Spec.ServerName(), server: connection}}
+		wanted = []claim{{noun: "stream", name: view.Spec.ServerName(), server: catalog.ConnectionKey(view)}}
 	}
 	return lists.Filter(wanted, func(c claim) bool { return c.name != "" })
 }

@@ -56,7 +56,7 @@ func (o overlay) List(ctx context.Context, into client.ObjectList, options ...cl
 	err := o.Client.List(ctx, into, options...)
 	filter := (&client.ListOptions{}).ApplyOptions(options)
 	if policies, isPolicies := into.(*networkingv1.NetworkPolicyList); isPolicies && filter.LabelSelector == nil {
-		o.commit.addPolicies(policies, filter.Namespace)
+		policies.Items = withPlanned(o.commit, filter.Namespace, policies.Items)
 	}
 
 	if nodes, isNodes := into.(*garagev1beta1.GarageNodeList); isNodes && o.rendersServers() {

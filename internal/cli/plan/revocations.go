@@ -132,13 +132,9 @@ func (p Planner) findRefusals(ctx context.Context, c client.Client, object clien
 		refusals = lists.Map(denied, func(ref policy.Reference) string { return fmt.Sprint(ref) })
 	}
 
-	for _, result := range authorizeNATS(ctx, c, object, p.previewedReferences(ctx, object)) {
-		if refusal := describeDenial(result); refusal != "" {
-			refusals = append(refusals, refusal)
-		} else {
-			err = cmp.Or(err, result)
-		}
-	}
+	previewed, previewedErr := splitResults(authorizeNATS(ctx, c, object, p.previewedReferences(ctx, object)))
+	refusals = append(refusals, previewed...)
+	err = cmp.Or(err, previewedErr)
 
 	if key, isKey := object.(*garagev1beta1.GarageKey); isKey {
 		buckets, bucketsErr := p.findDeniedBuckets(ctx, c, key)
