@@ -35,7 +35,17 @@ func Printable(text string) string {
 }
 
 // EscapeJSON escapes the unsafe characters that an encoder leaves in strings. The value stays the same.
-func EscapeJSON(encoded []byte) []byte { return escapeQuoted(encoded) }
+func EscapeJSON(encoded []byte) []byte {
+	var escaped bytes.Buffer
+	for _, r := range string(encoded) {
+		if needsEscape(r) {
+			fmt.Fprintf(&escaped, `\u%04x`, r)
+		} else {
+			escaped.WriteRune(r)
+		}
+	}
+	return escaped.Bytes()
+}
 
 // EscapeYAML is EscapeJSON for one YAML document. It puts each string with an unsafe character into double quotes.
 func EscapeYAML(encoded []byte) ([]byte, error) {
@@ -54,7 +64,7 @@ func EscapeYAML(encoded []byte) ([]byte, error) {
 	encoder.SetIndent(2)
 	encoder.CompactSeqIndent()
 	err := encoder.Encode(&document)
-	return escapeQuoted(quoted.Bytes()), err
+	return EscapeJSON(quoted.Bytes()), err // double quotes have the same escapes in both
 }
 
 func quoteUnsafe(node *yaml.Node) {
@@ -68,16 +78,3 @@ func quoteUnsafe(node *yaml.Node) {
 
 // needsEscape is isUnsafe for a document of several lines.
 func needsEscape(r rune) bool { return r != '\n' && isUnsafe(r) }
-
-// escapeQuoted escapes a document whose unsafe characters are all in double quotes.
-func escapeQuoted(encoded []byte) []byte {
-	var escaped bytes.Buffer
-	for _, r := range string(encoded) {
-		if needsEscape(r) {
-			fmt.Fprintf(&escaped, `\u%04x`, r)
-		} else {
-			escaped.WriteRune(r)
-		}
-	}
-	return escaped.Bytes()
-}
