@@ -14,37 +14,46 @@ import (
 // CheckGrants returns the result of authorizing each reference in the spec of a schedule, a restore or a copy. It
 // returns nil for other kinds, and for an operation that has ended. It is for previews.
 func CheckGrants(ctx context.Context, reader client.Reader, object client.Object) (results []error) {
-	a := Access{Session: &resource.Session{Env: resource.Env{Live: reader}}, Owner: object}
-	switch object := object.(type) {
-	case *v1alpha1.HoldfastBackupSchedule:
-		a.Kind = v1alpha1.KindBackup
-		for _, source := range object.Spec.Sources.NATS {
-			results = append(results, a.authorizeConnection(ctx, a.locate(source.ConnectionRef)))
-		}
-		for _, source := range object.Spec.Sources.Garage {
-			results = append(results, a.authorizeKey(ctx, a.locate(source.ClusterRef)))
-		}
-	case *v1alpha1.HoldfastRestore:
-		if !object.Status.Phase.IsFinal() {
-			a.Kind = v1alpha1.KindRestore
-			return a.authorizeTargets(ctx, object.Spec)
-		}
-	case *v1alpha1.HoldfastCopy:
-		if !object.Status.Phase.IsFinal() {
-			return []error{a.authorizeCopy(ctx, object.Spec.BucketName)}
-		}
+	a, connections, clusters := forPreview(reader, object)
+	if copied, isCopy := object.(*v1alpha1.HoldfastCopy); isCopy && !copied.Status.Phase.IsFinal() {
+		return []error{a.authorizeCopy(ctx, copied.Spec.BucketName)}
+	}
+
+	for _, name := range connections {
+		results = append(results, a.authorizeConnection(ctx, name))
+	}
+	for _, name := range clusters {
+		results = append(results, a.authorizeKey(ctx, name))
 	}
 	return results
 }
 
-func (a Access) authorizeTargets(ctx context.Context, spec v1alpha1.HoldfastRestoreSpec) (results []error) {
-	for _, target := range spec.NATS {
-		results = append(results, a.authorizeConnection(ctx, a.locate(target.ConnectionRef)))
+// forPreview returns an Access that can only read, and the NatsConnections and GarageClusters in the spec of a schedule
+// or of a restore that has not ended.
+func forPreview(reader client.Reader, object client.Object) (a Access, connections, clusters []client.ObjectKey) {
+	a = Access{Session: &resource.Session{Env: resource.Env{Live: reader}}, Owner: object}
+	switch object := object.(type) {
+	case *v1alpha1.HoldfastBackupSchedule:
+		a.Kind = v1alpha1.KindBackup
+		for _, source := range object.Spec.Sources.NATS {
+			connections = append(connections, a.locate(source.ConnectionRef))
+		}
+		for _, source := range object.Spec.Sources.Garage {
+			clusters = append(clusters, a.locate(source.ClusterRef))
+		}
+	case *v1alpha1.HoldfastRestore:
+		if object.Status.Phase.IsFinal() {
+			break
+		}
+		a.Kind = v1alpha1.KindRestore
+		for _, target := range object.Spec.NATS {
+			connections = append(connections, a.locate(target.ConnectionRef))
+		}
+		for _, target := range object.Spec.Garage {
+			clusters = append(clusters, a.locate(target.ClusterRef))
+		}
 	}
-	for _, target := range spec.Garage {
-		results = append(results, a.authorizeKey(ctx, a.locate(target.ClusterRef)))
-	}
-	return results
+	return a, connections, clusters
 }
 
 // authorizeCopy accepts a GarageBucket that does not exist, whose cluster is unknown.

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -52,24 +53,9 @@ func (a Access) refuseLogin(connection *natsv1beta1.NatsConnection) error {
 
 // CheckLogins returns a result for each NatsConnection that a schedule or an unfinished restore names. It reads no
 // Secret, and is for previews.
-func CheckLogins(ctx context.Context, reader client.Reader, object client.Object) (results []error) {
-	a := Access{Session: &resource.Session{Env: resource.Env{Live: reader}}, Owner: object}
-	switch object := object.(type) {
-	case *v1alpha1.HoldfastBackupSchedule:
-		a.Kind = v1alpha1.KindBackup
-		for _, source := range object.Spec.Sources.NATS {
-			results = append(results, a.checkLogin(ctx, a.locate(source.ConnectionRef)))
-		}
-	case *v1alpha1.HoldfastRestore:
-		if object.Status.Phase.IsFinal() {
-			return nil
-		}
-		a.Kind = v1alpha1.KindRestore
-		for _, target := range object.Spec.NATS {
-			results = append(results, a.checkLogin(ctx, a.locate(target.ConnectionRef)))
-		}
-	}
-	return results
+func CheckLogins(ctx context.Context, reader client.Reader, object client.Object) []error {
+	a, connections, _ := forPreview(reader, object)
+	return lists.Map(connections, func(name client.ObjectKey) error { return a.checkLogin(ctx, name) })
 }
 
 // checkLogin accepts a connection that does not exist yet, and one whose NatsUser is not Ready yet.
