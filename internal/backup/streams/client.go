@@ -206,13 +206,22 @@ func (c *Client) getMessage(ctx context.Context, stream string, request object) 
 }
 
 // Names returns the names of the account's streams, including those that are offline.
-func (c *Client) Names(ctx context.Context) (names []string, err error) {
-	listNames := func(offset int) ([]string, int, error) {
-		var page api.JSApiStreamNamesResponse
-		err := c.call(ctx, "STREAM.NAMES", object{"offset": offset}, &page)
-		return page.Streams, page.Total, err
+func (c *Client) Names(ctx context.Context) ([]string, error) {
+	return c.listNames(ctx, "STREAM.NAMES")
+}
+
+// listNames returns all pages of a request for the names of streams or of consumers.
+func (c *Client) listNames(ctx context.Context, operation string) (names []string, err error) {
+	listPage := func(offset int) ([]string, int, error) {
+		var page struct {
+			Streams   []string `json:"streams"`
+			Consumers []string `json:"consumers"`
+			Total     int      `json:"total"`
+		}
+		err := c.call(ctx, operation, object{"offset": offset}, &page)
+		return append(page.Streams, page.Consumers...), page.Total, err
 	}
-	err = eachSorted(ctx, listNames, func(name string) error {
+	err = eachSorted(ctx, listPage, func(name string) error {
 		names = append(names, name)
 		return nil
 	})

@@ -77,7 +77,7 @@ func (c *Client) scopeWithout(ctx context.Context, stream, unavailable string) (
 func (c *Client) listConsumers(
 	ctx context.Context, stream string,
 ) (answered map[string]consumerInfo, missing []string, err error) {
-	before, err := c.consumerNames(ctx, stream)
+	before, err := c.listNames(ctx, "CONSUMER.NAMES."+stream)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -85,13 +85,13 @@ func (c *Client) listConsumers(
 	if err != nil {
 		return nil, nil, err
 	}
-	after, err := c.consumerNames(ctx, stream)
+	after, err := c.listNames(ctx, "CONSUMER.NAMES."+stream)
 	if err != nil {
 		return nil, nil, err
 	}
 
 	// The names also reveal a consumer that was skipped because the list shifted between two pages.
-	unknown := before.Intersection(after)
+	unknown := sets.New(before...).Intersection(sets.New(after...))
 	answered = map[string]consumerInfo{}
 	unnamed := 0 // offline ephemeral consumers whose name the server chose
 	for _, consumer := range listed {
@@ -135,21 +135,6 @@ func (c *Client) consumerInfos(ctx context.Context, stream string) ([]consumerIn
 		}
 	}
 	return all, nil
-}
-
-func (c *Client) consumerNames(ctx context.Context, stream string) (sets.Set[string], error) {
-	listNames := func(offset int) ([]string, int, error) {
-		var page api.JSApiConsumerNamesResponse
-		err := c.call(ctx, "CONSUMER.NAMES."+stream, object{"offset": offset}, &page)
-		return page.Consumers, page.Total, err
-	}
-
-	names := sets.New[string]()
-	err := eachSorted(ctx, listNames, func(name string) error {
-		names.Insert(name)
-		return nil
-	})
-	return names, err
 }
 
 // encode returns the consumer's entry in an archive whose messages end at the given sequence.
