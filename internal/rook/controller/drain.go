@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -175,18 +174,12 @@ func osdFromRecord(record replace.Record) rookapi.OSD {
 }
 
 // testDisk runs the write test on a new disk. It returns an error if the disk could not be tested.
-func (o *operation) testDisk(ctx context.Context, disk disks.Disk) (agent.Result, error) {
-	out, err := o.execIn(ctx, o.builder.Host().Name, agent.Program, agent.CommandTest, disk.ID)
-	if err != nil {
-		if ctx.Err() == nil && timedOut.MatchString(err.Error()) {
-			// The node may be to blame, so the disk is not Faulty and the test is repeated.
-			return agent.Result{Error: "the write test timed out"}, nil
-		}
-		return agent.Result{}, err
+func (o *operation) testDisk(ctx context.Context, disk disks.Disk) (result agent.Result, err error) {
+	err = o.queryHost(ctx, &result, []string{agent.Program, agent.CommandTest, disk.ID})
+	if err != nil && ctx.Err() == nil && timedOut.MatchString(err.Error()) {
+		// The node may be to blame, so the disk is not Faulty and the test is repeated.
+		return agent.Result{Error: "the write test timed out"}, nil
 	}
-
-	var result agent.Result
-	err = json.Unmarshal(out, &result)
 	return result, err
 }
 

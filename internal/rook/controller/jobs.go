@@ -237,10 +237,9 @@ func (o *operation) scan(
 		return inventory, errPreview
 	}
 
-	out, err := o.execIn(ctx, o.builder.Host().Name, agent.Program, agent.CommandScan)
+	err = o.queryHost(ctx, &inventory, []string{agent.Program, agent.CommandScan})
 	switch {
 	case err == nil:
-		err = json.Unmarshal(out, &inventory)
 		for i, disk := range inventory.Disks {
 			inventory.Disks[i].Owner = osdMap.Owner(disk.OSDs)
 		}
