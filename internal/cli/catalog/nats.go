@@ -48,26 +48,38 @@ func ConnectionKey(r managed.Resource) client.ObjectKey {
 	return client.ObjectKey{Namespace: r.ConnectionRef.NamespaceFrom(r.Object.GetNamespace()), Name: r.ConnectionRef.Name}
 }
 
+// Resolve follows a consumer's streamRef, if it has one. It returns the name of the resource's NatsConnection, and the
+// name of a consumer's stream on the server. parent is "" for a stream or bucket.
+func Resolve(
+	ctx context.Context, reader client.Reader, r managed.Resource,
+) (connection client.ObjectKey, parent string, err error) {
+	connection = ConnectionKey(r)
+	if r.StreamRef.Name == "" {
+		return connection, r.Stream, nil
+	}
+
+	stream := &natsjetstream.NatsStream{}
+	name := client.ObjectKey{Namespace: r.StreamRef.NamespaceFrom(r.Object.GetNamespace()), Name: r.StreamRef.Name}
+	if err := reader.Get(ctx, name, stream); err != nil {
+		return connection, "", err
+	}
+	if connection.Name == "" {
+		connection = ConnectionKey(managed.View(stream))
+	}
+	return connection, managed.View(stream).Spec.ServerName(), nil
+}
+
 // Locate returns the NatsConnection of a stream, bucket or consumer, and the name of its stream on the server.
 func Locate(
 	ctx context.Context, reader client.Reader, r managed.Resource,
 ) (connection *natsv1beta1.NatsConnection, stream string, err error) {
-	stream = cmp.Or(r.Stream, r.Spec.ServerName())
-	key := ConnectionKey(r)
-	if ref := r.StreamRef; ref.Name != "" {
-		parent := &natsjetstream.NatsStream{}
-		name := client.ObjectKey{Namespace: ref.NamespaceFrom(r.Object.GetNamespace()), Name: ref.Name}
-		if err := reader.Get(ctx, name, parent); err != nil {
-			return nil, "", err
-		}
-		stream = managed.View(parent).Spec.ServerName()
-		if key.Name == "" {
-			key = ConnectionKey(managed.View(parent))
-		}
+	key, parent, err := Resolve(ctx, reader, r)
+	if err != nil {
+		return nil, "", err
 	}
 
 	connection = &natsv1beta1.NatsConnection{}
-	return connection, stream, reader.Get(ctx, key, connection)
+	return connection, cmp.Or(parent, r.Spec.ServerName()), reader.Get(ctx, key, connection)
 }
 
 // OperatorOf returns the NatsOperator that a cluster trusts, or the zero value.

@@ -27,6 +27,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/operate"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
@@ -93,18 +94,9 @@ func findKind(name string) (managed.Kind, bool) {
 // resolve follows the references of a resource.
 func (r Releaser) resolve(ctx context.Context, object client.Object) (Target, error) {
 	resource := managed.View(object)
-	parent := resource.Stream
-	connection := keyOf(resource.ConnectionRef, object)
-	if resource.StreamRef.Name != "" {
-		stream := &v1beta1.NatsStream{}
-		if err := r.Session.Get(ctx, keyOf(resource.StreamRef, object), stream); err != nil {
-			return Target{}, err
-		}
-
-		parent = managed.View(stream).Spec.Name
-		if connection.Name == "" {
-			connection = keyOf(stream.Spec.ConnectionRef, stream)
-		}
+	connection, parent, err := catalog.Resolve(ctx, r.Session, resource)
+	if err != nil {
+		return Target{}, err
 	}
 
 	path := managed.PathOf(parent, resource.Spec.ServerName())
