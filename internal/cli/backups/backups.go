@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 )
 
@@ -57,7 +58,7 @@ func NewRestore(
 
 	for _, t := range nats {
 		restore.Spec.NATS = append(restore.Spec.NATS, v1alpha1.NATSTarget{
-			ConnectionRef: reference(schedule, t.source, natsSource),
+			ConnectionRef: reference(schedule, t.source, natsv1beta1.KindNatsConnection),
 			Streams:       t.selection,
 			Rename:        t.rename,
 		})
@@ -65,7 +66,7 @@ func NewRestore(
 
 	for _, t := range garage {
 		restore.Spec.Garage = append(restore.Spec.Garage, v1alpha1.GarageTarget{
-			ClusterRef: reference(schedule, t.source, garageSource),
+			ClusterRef: reference(schedule, t.source, v1beta2.KindGarageCluster),
 			Buckets:    t.selection,
 			Rename:     t.rename,
 		})
@@ -73,16 +74,10 @@ func NewRestore(
 	return restore, nil
 }
 
-// The values of reference's isGarage parameter.
-const (
-	natsSource   = false
-	garageSource = true
-)
-
 // reference returns the schedule's own reference to a source, which can be in another namespace.
-func reference(schedule *v1alpha1.HoldfastBackupSchedule, name string, isGarage bool) v1alpha1.ObjectReference {
+func reference(schedule *v1alpha1.HoldfastBackupSchedule, name, kind string) v1alpha1.ObjectReference {
 	for _, source := range schedule.Status.Sources {
-		if source.Name == name && (source.Kind == v1beta2.KindGarageCluster) == isGarage {
+		if source.Name == name && source.Kind == kind {
 			return source.ObjectReference
 		}
 	}
