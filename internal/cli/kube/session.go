@@ -113,6 +113,13 @@ func New(config *rest.Config, namespace string) (*Session, error) {
 	return &Session{Client: c, Config: config, Clientset: clientset, Namespace: namespace, tunnels: &sync.Map{}}, err
 }
 
+// ListVisible lists all namespaces, or else the given one. The list stays empty if both requests fail.
+func (s *Session) ListVisible(ctx context.Context, list client.ObjectList, namespace string) {
+	if err := s.List(ctx, list); err != nil {
+		_ = s.List(ctx, list, client.InNamespace(namespace))
+	}
+}
+
 // A DryRun is a client that cannot change anything. It also remembers denied reads, which the controllers would report
 // as a problem of the cluster.
 type DryRun struct {

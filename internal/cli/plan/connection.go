@@ -41,9 +41,7 @@ func (p Planner) previewConnection(ctx context.Context, object *Object, accepted
 // isSystemConnection reports whether a NatsOperator that the user may list has reached servers through the connection.
 func (p Planner) isSystemConnection(ctx context.Context, connection *natsv1beta1.NatsConnection) bool {
 	var operators natsauth.NatsOperatorList
-	if err := p.Session.List(ctx, &operators); err != nil {
-		_ = p.Session.List(ctx, &operators, client.InNamespace(connection.Namespace)) // the result is Unknown anyway
-	}
+	p.Session.ListVisible(ctx, &operators, connection.Namespace)
 	return slices.ContainsFunc(operators.Items, func(operator natsauth.NatsOperator) bool {
 		return hasUsed(&operator, client.ObjectKeyFromObject(connection))
 	})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -89,14 +90,8 @@ func (p Planner) editsNodesOf(ctx context.Context, object client.Object) bool {
 }
 
 func waitsOf(object client.Object) common.Waits {
-	var parsed struct {
-		Status struct {
-			Waits common.Waits `json:"waits"`
-		} `json:"status"`
-	}
-	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
-	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &parsed) // every kind has this shape, or no waits
-	return parsed.Status.Waits
+	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(object) // an API type always converts
+	return kube.StatusOf(unstructured.Unstructured{Object: fields}).Waits
 }
 
 // adopts reports whether a new resource only takes over something that exists.

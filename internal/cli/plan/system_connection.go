@@ -160,18 +160,14 @@ func hasUsed(operator *natsauth.NatsOperator, connection client.ObjectKey) bool 
 // accountsAfterCommit returns the stored NatsAccounts that the user may list, and the planned ones.
 func (p Planner) accountsAfterCommit(ctx context.Context, namespace string) []natsauth.NatsAccount {
 	var stored natsauth.NatsAccountList
-	if err := p.Session.List(ctx, &stored); err != nil {
-		_ = p.Session.List(ctx, &stored, client.InNamespace(namespace)) // the planned accounts remain
-	}
+	p.Session.ListVisible(ctx, &stored, namespace)
 	return append(stored.Items, allPlanned[natsauth.NatsAccount](p.commit)...)
 }
 
 // mayPreload reports whether servers can get an account that was never distributed from a NatsAccountTrust.
 func (p Planner) mayPreload(ctx context.Context, account *natsauth.NatsAccount) bool {
 	var stored natsv1beta1.NatsAccountTrustList
-	if err := p.Session.List(ctx, &stored); err != nil {
-		_ = p.Session.List(ctx, &stored, client.InNamespace(account.Namespace)) // the planned trusts remain
-	}
+	p.Session.ListVisible(ctx, &stored, account.Namespace)
 
 	trusts := slices.Concat(stored.Items, allPlanned[natsv1beta1.NatsAccountTrust](p.commit))
 	return !refs.View(account).WasPushed() && slices.ContainsFunc(trusts, func(trust natsv1beta1.NatsAccountTrust) bool {

@@ -3,7 +3,6 @@ package recovery
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,14 +10,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	utilwait "k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
-	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -279,20 +276,10 @@ func hasStatus(manifest *unstructured.Unstructured) bool {
 	return isOurs && !strings.HasSuffix(manifest.GetKind(), "ReferenceGrant")
 }
 
-// A resourceStatus has the fields that all kinds share.
-type resourceStatus struct {
-	Conditions []metav1.Condition
-	Waits      common.Waits
-}
-
-func (r *Recovery) readStatus(ctx context.Context, manifest *unstructured.Unstructured) (resourceStatus, error) {
-	var status resourceStatus
+func (r *Recovery) readStatus(ctx context.Context, manifest *unstructured.Unstructured) (kube.Status, error) {
 	live := manifest.DeepCopy()
 	if err := r.Session.Get(ctx, client.ObjectKeyFromObject(live), live); err != nil {
-		return status, err
+		return kube.Status{}, err
 	}
-
-	encoded, _ := json.Marshal(live.Object["status"]) // it was JSON
-	err := json.Unmarshal(encoded, &status)
-	return status, err
+	return kube.StatusOf(*live), nil
 }

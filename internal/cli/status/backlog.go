@@ -6,12 +6,12 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/progress"
@@ -79,9 +79,7 @@ func failureOf(object unstructured.Unstructured) *Failure {
 	if object.GetKind() != natsjetstream.KindNatsConsumer {
 		return nil
 	}
-	consumer := &natsjetstream.NatsConsumer{}
-	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, consumer) // validated by the CRD
-
+	consumer := kube.Typed[natsjetstream.NatsConsumer](&object)
 	status := consumer.Status.Consumer
 	if message := progress.Describe(status); message != "" {
 		return &Failure{Message: message, IsCurrent: true, Next: progress.Remedies(consumer)}

@@ -11,11 +11,11 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -53,8 +53,7 @@ func factsOf(object unstructured.Unstructured) []Fact {
 }
 
 func bucketFacts(object unstructured.Unstructured) []Fact {
-	var bucket garagev1beta1.GarageBucket
-	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &bucket) // validated by the CRD
+	bucket := kube.Typed[garagev1beta1.GarageBucket](&object)
 	usage := bucket.Status.QuotaUsage
 	if usage == nil {
 		return nil
@@ -81,8 +80,7 @@ type limitedStream struct {
 }
 
 func streamFacts(object unstructured.Unstructured) []Fact {
-	var stream limitedStream
-	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &stream) // validated by the CRD
+	stream := kube.Typed[limitedStream](&object)
 	server := stream.Status.Server
 	if server.Created == "" {
 		return nil
@@ -120,8 +118,7 @@ func describeAccountLimits(limits natsjetstream.AccountLimits) string {
 }
 
 func consumerFacts(object unstructured.Unstructured) []Fact {
-	var consumer natsjetstream.NatsConsumer
-	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &consumer) // validated by the CRD
+	consumer := kube.Typed[natsjetstream.NatsConsumer](&object)
 	spec := consumer.Spec
 	server := consumer.Status.Server
 	if server.Created == "" {

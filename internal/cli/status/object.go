@@ -97,7 +97,7 @@ func ReadObjects(ctx context.Context, s *kube.Session, kind schema.GroupVersionK
 }
 
 func describeObject(object unstructured.Unstructured, trusted accountSet) Object {
-	status := statusIn(object)
+	status := kube.StatusOf(object)
 	why := problem(object, trusted)
 	if passive.MatchString(object.GetKind()) && len(status.Conditions) == 0 {
 		why = ""

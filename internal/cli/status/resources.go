@@ -116,7 +116,7 @@ func (r *Report) addResources(
 
 		objects, err := kube.List(ctx, s, kind, client.InNamespace(s.Namespace))
 		objects = slices.DeleteFunc(objects, func(object unstructured.Unstructured) bool {
-			isSilent := passive.MatchString(kind.Kind) && len(statusIn(object).Waits) == 0 && warningOf(object) == ""
+			isSilent := passive.MatchString(kind.Kind) && len(kube.StatusOf(object).Waits) == 0 && warningOf(object) == ""
 			if isSilent {
 				return true
 			}
@@ -139,7 +139,7 @@ func count(kind string, objects []unstructured.Unstructured, trusted accountSet)
 	found := Resources{Kind: kind, Total: len(objects), Origins: origins(objects)}
 	for _, object := range objects {
 		why := problem(object, trusted)
-		waits := statusIn(object).Waits
+		waits := kube.StatusOf(object).Waits
 		if why == "" {
 			found.Ready++
 		}
@@ -183,29 +183,15 @@ func describeImplicitTargets(grant unstructured.Unstructured) string {
 
 // describeLastingUploads describes a GarageBucket's unfinished uploads, unless a rule would remove abandoned ones.
 func describeLastingUploads(object unstructured.Unstructured) string {
-	typed := &garagev1beta1.GarageBucket{}
-	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, typed) // validated by the CRD
+	typed := kube.Typed[garagev1beta1.GarageBucket](&object)
 	if bucket.AbortRule(typed) != "" {
 		return ""
 	}
 	return bucket.DescribeUploads(typed)
 }
 
-// sharedStatus has the status fields of every kind.
-type sharedStatus struct {
-	ObservedGeneration int64              `json:"observedGeneration"`
-	Conditions         []metav1.Condition `json:"conditions"`
-	Waits              common.Waits       `json:"waits"`
-}
-
-func statusIn(object unstructured.Unstructured) (status sharedStatus) {
-	fields, _ := object.Object["status"].(map[string]any)
-	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &status) // validated by the CRD
-	return status
-}
-
 func conditionIn(object unstructured.Unstructured, kind string) metav1.Condition {
-	return condition(statusIn(object).Conditions, kind)
+	return condition(kube.StatusOf(object).Conditions, kind)
 }
 
 // An accountSet returns a set of NatsAccounts. It reads them when it is first called.
@@ -215,7 +201,7 @@ type accountSet func() map[client.ObjectKey]bool
 func trustedAccounts(ctx context.Context, s *kube.Session) accountSet {
 	return sync.OnceValue(func() map[client.ObjectKey]bool {
 		var trusts natsv1beta1.NatsAccountTrustList
-		listVisible(ctx, s, &trusts)
+		s.ListVisible(ctx, &trusts, s.Namespace)
 		accounts := map[client.ObjectKey]bool{}
 		preloaded := preloadedTrusts(ctx, s)
 		for _, trust := range trusts.Items {
@@ -231,7 +217,7 @@ func trustedAccounts(ctx context.Context, s *kube.Session) accountSet {
 // preloadedTrusts returns the NatsAccountTrusts that a NatsCluster refers to.
 func preloadedTrusts(ctx context.Context, s *kube.Session) map[client.ObjectKey]bool {
 	var clusters natscluster.NatsClusterList
-	listVisible(ctx, s, &clusters)
+	s.ListVisible(ctx, &clusters, s.Namespace)
 	trusts := map[client.ObjectKey]bool{}
 	for _, cluster := range clusters.Items {
 		refs := ptr.Deref(cluster.Spec.Auth, natscluster.Auth{}).AccountTrustRefs
@@ -245,13 +231,6 @@ func preloadedTrusts(ctx context.Context, s *kube.Session) map[client.ObjectKey]
 	return trusts
 }
 
-// listVisible lists all namespaces, or else the session's. The list stays empty if both requests fail.
-func listVisible(ctx context.Context, s *kube.Session, list client.ObjectList) {
-	if err := s.List(ctx, list); err != nil {
-		_ = s.List(ctx, list, client.InNamespace(s.Namespace))
-	}
-}
-
 // problem returns why the object cannot be used, or "". A NatsAccount is Ready as soon as it is signed, but servers
 // refuse its users until they have the JWT. Servers get the system account's JWT from their configuration, and can
 // get the JWTs of trusted accounts in the same way.
@@ -260,7 +239,7 @@ func problem(object unstructured.Unstructured, trusted accountSet) string {
 	if ready.Status != metav1.ConditionTrue {
 		return cmp.Or(ready.Message, "no status yet")
 	}
-	if observed := statusIn(object).ObservedGeneration; observed < object.GetGeneration() {
+	if observed := kube.StatusOf(object).ObservedGeneration; observed < object.GetGeneration() {
 		return "The controller has not processed the latest spec."
 	}
 

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/export"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -111,7 +112,7 @@ func checkReady(plan *takeover.Plan, cluster *object) {
 		} `json:"status"`
 	}
 
-	status := as[withStatus](cluster).Status
+	status := kube.Typed[withStatus](cluster).Status
 	if status.Observed > 0 && status.Observed < cluster.GetGeneration() { // as after a rollback
 		plan.Block("The status of %s is older than its spec. Wait until garage-operator has finished", describe(cluster))
 	}
@@ -169,7 +170,7 @@ func (c *cluster) blockSelector(plan *takeover.Plan, what string) {
 func (s *Source) checkServices(plan *takeover.Plan, c *cluster) {
 	rendered := c.services()
 	for _, child := range s.objects.of(kindService) {
-		service := as[corev1.Service](child)
+		service := kube.Typed[corev1.Service](child)
 		switch {
 		case service.Namespace != c.Namespace:
 			continue
@@ -206,7 +207,7 @@ func (s *Source) checkBudgets(plan *takeover.Plan, c *cluster) {
 
 		for _, m := range c.running() {
 			next := c.nextLabels(m)
-			if takeover.Matches(as[policyv1.PodDisruptionBudget](child).Spec.Selector, next) && c.hasBudget(next) {
+			if takeover.Matches(kube.Typed[policyv1.PodDisruptionBudget](child).Spec.Selector, next) && c.hasBudget(next) {
 				plan.Block("The Pods would have %s and Holdfast's own, and Kubernetes evicts no Pod that has two. Delete it, "+
 					"or set podDisruptionBudget.enabled to false in spec.storage and any spec.gateway of %s", describe(child),
 					describe(c.saved))

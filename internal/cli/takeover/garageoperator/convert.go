@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	manifests "github.com/holdfast-dev/holdfast/config"
 	"github.com/holdfast-dev/holdfast/internal/cli/export"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/operator/webhook"
@@ -171,7 +172,8 @@ func (s *Source) convert(ctx context.Context, plan *takeover.Plan) {
 	}
 
 	for _, saved := range s.objects.of(v1beta2.KindGarageCluster) {
-		c := &cluster{GarageCluster: as[v1beta2.GarageCluster](converted[saved]), saved: saved, pinned: converted[saved]}
+		pinned := converted[saved]
+		c := &cluster{GarageCluster: kube.Typed[v1beta2.GarageCluster](pinned), saved: saved, pinned: pinned}
 		for _, node := range s.objects.of(v1beta1.KindGarageNode) {
 			if node.GetNamespace() == c.Namespace && text(node, "spec", "clusterRef", "name") == c.Name {
 				c.members = append(c.members, s.locate(c, node, converted[node]))
@@ -187,7 +189,7 @@ func (s *Source) convert(ctx context.Context, plan *takeover.Plan) {
 
 // locate finds a node's workload and Pod.
 func (s *Source) locate(c *cluster, saved, converted *object) *member {
-	m := &member{node: as[v1beta1.GarageNode](converted), saved: saved, pinned: converted}
+	m := &member{node: kube.Typed[v1beta1.GarageNode](converted), saved: saved, pinned: converted}
 	m.workload = s.objects.get(kindStatefulSet, c.Namespace, m.node.Name)
 	if m.node.InPool() {
 		m.workload = s.objects.get(kindDaemonSet, c.Namespace, render.PoolName(c.Name, m.node.Spec.NodeLocalPoolName))
@@ -196,10 +198,10 @@ func (s *Source) locate(c *cluster, saved, converted *object) *member {
 		return m
 	}
 
-	m.template = as[appsv1.StatefulSet](m.workload).Spec.Template // a DaemonSet has the same field
+	m.template = kube.Typed[appsv1.StatefulSet](m.workload).Spec.Template // a DaemonSet has the same field
 	for _, pod := range s.objects.of(kindPod) {
-		if controllerOf(pod) == m.workload.GetUID() && m.runsIn(as[corev1.Pod](pod)) {
-			m.pod = as[corev1.Pod](pod)
+		if controllerOf(pod) == m.workload.GetUID() && m.runsIn(kube.Typed[corev1.Pod](pod)) {
+			m.pod = kube.Typed[corev1.Pod](pod)
 		}
 	}
 	return m
@@ -301,8 +303,8 @@ func (c *cluster) pinAll(plan *takeover.Plan) {
 	for _, m := range c.running() {
 		own := m.pinned.DeepCopy()
 		c.pin(m)
-		m.node = as[v1beta1.GarageNode](m.pinned)
-		c.GarageCluster = as[v1beta2.GarageCluster](c.pinned)
+		m.node = kube.Typed[v1beta1.GarageNode](m.pinned)
+		c.GarageCluster = kube.Typed[v1beta2.GarageCluster](c.pinned)
 		addManifest(plan, own, m.pinned)
 	}
 

@@ -7,6 +7,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/support/must"
@@ -34,7 +35,7 @@ func TestClusterKeepsItsPolicyAndUserNamespacesButNotItsRole(t *testing.T) {
 	converted := must.Return(loadSchemas())(t).convert(t.Context(), &plan, stored)
 
 	g.Expect(plan.Blockers).To(gomega.BeEmpty())
-	cluster := as[v1beta2.GarageCluster](converted)
+	cluster := kube.Typed[v1beta2.GarageCluster](converted)
 	g.Expect(cluster.Spec.Role).To(gomega.BeEmpty())
 	g.Expect(cluster.Spec.HostUsers).To(gomega.HaveValue(gomega.BeFalse()))
 	g.Expect(render.Policy(cluster)).To(gomega.Equal(v1beta2.LayoutPolicyManual))

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/connect"
@@ -215,7 +216,7 @@ func (s *Source) awaitResources(ctx context.Context) error {
 
 // readyOf returns the Ready condition of a resource, or the zero value.
 func readyOf(resource *object) metav1.Condition {
-	conditions := as[withConditions](resource).Status.Conditions
+	conditions := kube.Typed[withConditions](resource).Status.Conditions
 	return ptr.Deref(meta.FindStatusCondition(conditions, v1beta1.ConditionReady), metav1.Condition{})
 }
 

@@ -80,15 +80,8 @@ func (o objects) get(kind, namespace, name string) *object {
 	})
 }
 
-// as converts an object that the API server or its schema has validated.
-func as[T any](from *object) *T {
-	into := new(T)
-	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(from.Object, into)
-	return into
-}
-
 func typed[T any](from objects, kind string) []*T {
-	return lists.Map(from.of(kind), func(one *object) *T { return as[T](one) })
+	return lists.Map(from.of(kind), func(one *object) *T { return kube.Typed[T](one) })
 }
 
 // fieldsOf converts a pointer to an API struct.
@@ -141,14 +134,14 @@ func belongsToOperator(o *object) bool {
 	case kindCRD:
 		return text(o, "spec", "group") == group && isSupportedKind(text(o, "spec", "names", "kind"))
 	case kindDeployment:
-		pod := as[appsv1.Deployment](o).Spec.Template
+		pod := kube.Typed[appsv1.Deployment](o).Spec.Template
 		if pod.Labels["control-plane"] != "controller-manager" {
 			return false
 		}
 		return pod.Labels[labelName] == "garage-operator" || strings.Contains(pod.Spec.Containers[0].Image, "garage-operator")
 	}
 
-	return slices.ContainsFunc(as[admissionv1.ValidatingWebhookConfiguration](o).Webhooks,
+	return slices.ContainsFunc(kube.Typed[admissionv1.ValidatingWebhookConfiguration](o).Webhooks,
 		func(hook admissionv1.ValidatingWebhook) bool {
 			service := hook.ClientConfig.Service
 			return service != nil && service.Path != nil && strings.Contains(*service.Path, "garage-rajsingh-info")

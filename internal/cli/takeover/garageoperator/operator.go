@@ -75,7 +75,7 @@ func (s *Source) checkOtherKinds(ctx context.Context, plan *takeover.Plan) error
 			continue
 		}
 
-		version, _ := apihelpers.GetCRDStorageVersion(as[apiextensionsv1.CustomResourceDefinition](&crds[i]))
+		version, _ := apihelpers.GetCRDStorageVersion(kube.Typed[apiextensionsv1.CustomResourceDefinition](&crds[i]))
 		resources, err := kube.List(ctx, s.Client, schema.GroupVersionKind{Group: group, Version: version, Kind: kind})
 		if err != nil {
 			return err
@@ -160,7 +160,7 @@ func (s *Source) migrateStorage(ctx context.Context) error {
 			return err
 		}
 
-		crd := as[apiextensionsv1.CustomResourceDefinition](live)
+		crd := kube.Typed[apiextensionsv1.CustomResourceDefinition](live)
 		kind := schema.GroupVersionKind{Group: group, Kind: crd.Spec.Names.Kind}
 		kind.Version = s.schemas[kind.Kind].version
 		if slices.Equal(crd.Status.StoredVersions, []string{kind.Version}) {
@@ -231,7 +231,7 @@ func (s *Source) whileStopped(run func(context.Context) error) func(context.Cont
 				return err
 			}
 
-			hasReplicas := ptr.Deref(as[appsv1.Deployment](live).Spec.Replicas, 1) > 0
+			hasReplicas := ptr.Deref(kube.Typed[appsv1.Deployment](live).Spec.Replicas, 1) > 0
 			if err == nil && belongsToOperator(live) && hasReplicas {
 				return takeover.Waiting("%s runs garage-operator again. Suspend what started it, which may also have "+
 					"restored its CRDs and webhooks. If Holdfast is not installed yet, use --rollback and begin again. "+

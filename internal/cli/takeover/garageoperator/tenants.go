@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
@@ -72,7 +73,7 @@ func (s *Source) checkKeyNames(plan *takeover.Plan) {
 // back. It also names the tenants' keys, which lose the permissions that no grant allows.
 func (s *Source) checkBucketScopes(plan *takeover.Plan) {
 	for _, bucket := range s.objects.of(v1beta1.KindGarageBucket) {
-		isDenied := slices.ContainsFunc(as[withConditions](bucket).Status.Conditions, func(c metav1.Condition) bool {
+		isDenied := slices.ContainsFunc(kube.Typed[withConditions](bucket).Status.Conditions, func(c metav1.Condition) bool {
 			return c.Reason == "BucketScopeDenied"
 		})
 		if isDenied {
@@ -83,7 +84,7 @@ func (s *Source) checkBucketScopes(plan *takeover.Plan) {
 	}
 
 	for _, saved := range s.objects.of(v1beta1.KindGarageKey) {
-		spec := as[v1beta1.GarageKey](saved).Spec
+		spec := kube.Typed[v1beta1.GarageKey](saved).Spec
 		isTenant := spec.ClusterRef.Namespace != "" && spec.ClusterRef.Namespace != saved.GetNamespace()
 		if isTenant {
 			plan.Note("%s will lose any permissions on buckets that no grant shares with it, including those given by "+

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -69,7 +70,8 @@ func (s *Source) successor(c *cluster, m *member, siblings []*member) client.Obj
 		return set
 	}
 
-	set := render.WithPVCTemplates(m.rendered.StatefulSet, as[appsv1.StatefulSet](m.workload).Spec.VolumeClaimTemplates)
+	old := kube.Typed[appsv1.StatefulSet](m.workload)
+	set := render.WithPVCTemplates(m.rendered.StatefulSet, old.Spec.VolumeClaimTemplates)
 	for i := range set.Spec.VolumeClaimTemplates {
 		claim := &set.Spec.VolumeClaimTemplates[i]
 		claim.Labels = podspec.Overlay(claim.Labels, set.Spec.Selector.MatchLabels)
@@ -152,7 +154,7 @@ func (s *Source) vacate(ctx context.Context, saved *object, wantReplaced bool) (
 // editPods edits the members' current Pods, which may have been recreated since they were saved.
 func (s *Source) editPods(ctx context.Context, members []*member, change func(*member, *corev1.Pod)) error {
 	workload := members[0].workload
-	pods, err := s.podsOf(ctx, workload.GetNamespace(), as[appsv1.StatefulSet](workload).Spec.Selector)
+	pods, err := s.podsOf(ctx, workload.GetNamespace(), kube.Typed[appsv1.StatefulSet](workload).Spec.Selector)
 	if err != nil {
 		return err
 	}

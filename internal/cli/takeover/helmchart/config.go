@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
@@ -120,7 +120,7 @@ func quantity(value any) any {
 func (c *conversion) readConfig() bool {
 	var texts []string
 	for _, object := range c.all.OfKind(kindConfigMap) {
-		if text, found := helmrelease.Typed[corev1.ConfigMap](&object).Data[render.ConfigKey]; found {
+		if text, found := kube.Typed[corev1.ConfigMap](&object).Data[render.ConfigKey]; found {
 			texts = append(texts, text)
 		}
 	}
@@ -289,7 +289,7 @@ func (c *conversion) convertSecrets() {
 }
 
 func (c *conversion) valueOf(ref v1beta2.SecretKeyRef) string {
-	secret := helmrelease.Typed[corev1.Secret](c.all.Get(kindSecret, ref.Name))
+	secret := kube.Typed[corev1.Secret](c.all.Get(kindSecret, ref.Name))
 	data := deref(secret).Data
 	if ref.Name == c.literalsName() {
 		data = c.literals

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -103,7 +104,7 @@ func (c *conversion) convertPod() {
 	}
 
 	saved := c.all.Get(kindPod, c.podName(0))
-	first := deref(helmrelease.Typed[corev1.Pod](saved))
+	first := deref(kube.Typed[corev1.Pod](saved))
 	c.spec.Image = pinImage(garage.Image, &first)
 	c.spec.ImagePullPolicy = garage.ImagePullPolicy
 	c.spec.ImagePullSecrets = first.Spec.ImagePullSecrets // includes those of the ServiceAccount
@@ -204,7 +205,7 @@ func otherFields(object any, known string) (names []string) {
 
 // convertService keeps the name and number of each port, so that neither clients nor proxies see a change.
 func (c *conversion) convertService() {
-	service := helmrelease.Typed[corev1.Service](c.all.Get(kindService, render.ServiceName(c.set.Name)))
+	service := kube.Typed[corev1.Service](c.all.Get(kindService, render.ServiceName(c.set.Name)))
 	if service == nil || service.Spec.ClusterIP == corev1.ClusterIPNone {
 		c.plan.Block("The release has no Service %s with a cluster IP. Restore it with helm upgrade", c.set.Name)
 		return

@@ -56,7 +56,7 @@ type installation struct {
 }
 
 func newInstallation(release string, all objects) installation {
-	set := helmrelease.Typed[appsv1.StatefulSet](&all.OfKind(kindStatefulSet)[0])
+	set := kube.Typed[appsv1.StatefulSet](&all.OfKind(kindStatefulSet)[0])
 	return installation{release: release, namespace: set.Namespace, set: set, all: all}
 }
 
@@ -109,7 +109,7 @@ func isManifest(object *unstructured.Unstructured) bool {
 // findWorkload returns the release's StatefulSet.
 func (s Source) findWorkload(ctx context.Context) (objects, error) {
 	runsGarage := func(object *unstructured.Unstructured) bool {
-		pod := helmrelease.Typed[appsv1.StatefulSet](object).Spec.Template // a DaemonSet has the same field
+		pod := kube.Typed[appsv1.StatefulSet](object).Spec.Template // a DaemonSet has the same field
 		return pod.Labels[render.LabelInstance] == s.Release && pod.Labels[v1beta2.LabelCluster] == "" &&
 			slices.ContainsFunc(pod.Spec.Containers, isGarage)
 	}

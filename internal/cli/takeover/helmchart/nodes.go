@@ -10,8 +10,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
-	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -95,7 +95,7 @@ func (c *conversion) claimNames(pod string) v1beta2.ClaimNames {
 // volume reads the PVC instead of its template, because it may have been expanded.
 func (c *conversion) volume(name string) v1beta1.NodeVolume {
 	saved := c.all.Get(kindPVC, name)
-	pvc := deref(helmrelease.Typed[corev1.PersistentVolumeClaim](saved))
+	pvc := deref(kube.Typed[corev1.PersistentVolumeClaim](saved))
 	if pvc.Status.Phase != corev1.ClaimBound || pvc.DeletionTimestamp != nil {
 		c.plan.Block("PVC %s is not bound, or is being deleted. Repair that node first", name)
 	}

@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/export"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -41,16 +40,6 @@ func (o Objects) Names() string {
 		return object.GetKind() + " " + object.GetName()
 	})
 	return strings.Join(names, ", ")
-}
-
-// Typed converts an object that the API server returned. It returns nil for nil.
-func Typed[T any](object *unstructured.Unstructured) *T {
-	if object == nil {
-		return nil
-	}
-	into := new(T)
-	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, into) // the server has validated it
-	return into
 }
 
 // Protection keeps Helm, Argo CD and Flux from deleting an object that they once applied.

@@ -163,7 +163,7 @@ func Uninstalled(ctx context.Context, c client.Client, object *unstructured.Unst
 	var all []Document
 	if len(records) == 0 {
 		if marks[annotationPolicy] != "keep" {
-			all = append(all, Document{PartialObjectMetadata: *Typed[metav1.PartialObjectMetadata](object)})
+			all = append(all, Document{PartialObjectMetadata: *kube.Typed[metav1.PartialObjectMetadata](object)})
 		}
 		return all, err
 	}

@@ -41,7 +41,7 @@ func (r *run) begin(ctx context.Context, plan *takeover.Plan) error {
 	if err != nil {
 		return err
 	}
-	r.set = helmrelease.Typed[appsv1.StatefulSet](set)
+	r.set = kube.Typed[appsv1.StatefulSet](set)
 
 	records, recordsErr := r.helm().FindRecords(ctx)
 	members, membersErr := r.findMembers(ctx, set, records, plan)
@@ -322,7 +322,7 @@ func (r *run) checkVolumes(ctx context.Context, plan *takeover.Plan) error {
 
 // checkBudget blocks a budget that the operator could not update, because its own has maxUnavailable.
 func (r *run) checkBudget(plan *takeover.Plan) {
-	budget := helmrelease.Typed[policyv1.PodDisruptionBudget](r.originals.Get(kindBudget, r.set.Name))
+	budget := kube.Typed[policyv1.PodDisruptionBudget](r.originals.Get(kindBudget, r.set.Name))
 	if budget != nil && budget.Spec.MinAvailable != nil {
 		plan.Block("PodDisruptionBudget %s has minAvailable. Use maxUnavailable, or disable it, with helm upgrade",
 			budget.Name)

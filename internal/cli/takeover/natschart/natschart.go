@@ -99,7 +99,7 @@ func (r *run) resume(ctx context.Context, saved objects, plan *takeover.Plan) er
 	saved = saved[1:]
 	r.created = saved.Where(isCreated)
 	r.originals = saved.Where(func(object *unstructured.Unstructured) bool { return !isCreated(object) })
-	r.set = helmrelease.Typed[appsv1.StatefulSet](&r.originals[0])
+	r.set = kube.Typed[appsv1.StatefulSet](&r.originals[0])
 	if err := r.followEdits(ctx); err != nil {
 		return err
 	}

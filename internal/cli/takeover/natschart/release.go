@@ -96,7 +96,7 @@ func (s Source) findSet(ctx context.Context) (*unstructured.Unstructured, error)
 	}
 
 	found := objects(all).Where(func(object *unstructured.Unstructured) bool {
-		pod := helmrelease.Typed[appsv1.StatefulSet](object).Spec.Template
+		pod := kube.Typed[appsv1.StatefulSet](object).Spec.Template
 		runsNATS := podspec.Container(pod.Spec.Containers, observe.Container).Name != ""
 		return runsNATS && pod.Labels[labelInstance] == s.Release && pod.Labels[v1beta1.LabelServer] == ""
 	})
@@ -227,7 +227,7 @@ func (r *run) readRelease(ctx context.Context, members objects) (natsconvert.Rel
 	release := natsconvert.Release{StatefulSet: r.set, Options: r.Options}
 	for _, object := range members {
 		if object.GetKind() == kindService {
-			release.Services = append(release.Services, *helmrelease.Typed[corev1.Service](&object))
+			release.Services = append(release.Services, *kube.Typed[corev1.Service](&object))
 		} else {
 			release.Others = append(release.Others, object)
 		}

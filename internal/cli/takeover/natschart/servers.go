@@ -15,8 +15,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
-	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -47,8 +47,8 @@ func (r *run) servers() []server {
 		all = append(all, server{
 			name:    render.ServerName(r.set.Name, ordinal),
 			ordinal: ordinal,
-			oldPVC:  helmrelease.Typed[corev1.PersistentVolumeClaim](&old[0]),
-			newPVC:  helmrelease.Typed[corev1.PersistentVolumeClaim](&pvc),
+			oldPVC:  kube.Typed[corev1.PersistentVolumeClaim](&old[0]),
+			newPVC:  kube.Typed[corev1.PersistentVolumeClaim](&pvc),
 		})
 	}
 	return all

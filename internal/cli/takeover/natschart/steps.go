@@ -16,8 +16,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
-	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
@@ -123,7 +123,7 @@ func (r *run) adoption() map[string]string {
 func (r *run) create(ctx context.Context) error {
 	for _, object := range r.created {
 		if object.GetKind() == kindPVC { // on an empty PVC, a second server would start under the name of a running one
-			if _, err := r.ensureClaim(ctx, helmrelease.Typed[corev1.PersistentVolumeClaim](&object)); err != nil {
+			if _, err := r.ensureClaim(ctx, kube.Typed[corev1.PersistentVolumeClaim](&object)); err != nil {
 				return err
 			}
 			continue
