@@ -6,6 +6,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // Layout is a member's current layout version, together with the changes staged for the next one.
@@ -23,6 +24,9 @@ type Layout struct {
 	// StagedRedundancy is the redundancy of the next version, nil when it does not change.
 	StagedRedundancy *ZoneRedundancy
 }
+
+// StorageRoles returns the roles of this version without those of the gateways.
+func (l Layout) StorageRoles() []NodeRole { return lists.Filter(l.Roles, NodeRole.Stores) }
 
 // NodeRole is a node with its role.
 type NodeRole struct {

@@ -40,6 +40,9 @@ func (r Role) Equal(other Role) bool {
 	return r.Zone == other.Zone && slices.Equal(r.Tags, other.Tags) && r.Capacity == other.Capacity
 }
 
+// Stores reports whether the role is that of a storage node, and not of a gateway.
+func (r Role) Stores() bool { return !r.Capacity.gateway }
+
 func readRole(o *object) Role {
 	role := Role{Zone: required[string](o, "zone"), Tags: stringList(o, "tags"), Capacity: Gateway()}
 	if bytes := orNull[uint64](o, "capacity"); bytes != nil {

@@ -200,11 +200,10 @@ func dataToMove(
 
 	// A node that leaves moves its own data. Any other change can move data from every storage node.
 	var ids []adminapi.NodeID
-	for _, role := range snap.Newest().Layout.Roles {
+	for _, role := range snap.Newest().Layout.StorageRoles() {
 		node, exists := snap.Nodes.WithID(role.ID)
 		isTarget := exists && slices.Contains(s.Targets, node.Name())
-		_, stores := role.Capacity.Storage()
-		if stores && (isTarget || !leaves) {
+		if isTarget || !leaves {
 			ids = append(ids, role.ID)
 		}
 	}

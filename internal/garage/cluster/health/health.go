@@ -149,7 +149,7 @@ func healthy(h adminapi.ClusterHealth) bool {
 func unseenNodes(members []Member, report Report, without string) []string {
 	down := map[adminapi.NodeID]string{}
 	for _, role := range report.Layout.Roles {
-		if _, stores := role.Capacity.Storage(); stores && !report.Status.IsUp(role.ID) {
+		if role.Stores() && !report.Status.IsUp(role.ID) {
 			down[role.ID] = fmt.Sprintf("node %.16s", role.ID)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 )
@@ -28,11 +27,7 @@ func Replicas(snap observe.Snapshot) redundancy.Group {
 		group.Unknown = fmt.Sprintf("layout version %d is still syncing", view.Layout.Version)
 	}
 
-	storageRoles := lists.Filter(view.Layout.Roles, func(role adminapi.NodeRole) bool {
-		_, stores := role.Capacity.Storage()
-		return stores
-	})
-	group.Members = membersWithRoles(snap, view, storageRoles)
+	group.Members = membersWithRoles(snap, view, view.Layout.StorageRoles())
 
 	zones := map[string]bool{}
 	for _, member := range group.Members {

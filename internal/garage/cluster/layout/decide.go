@@ -347,7 +347,7 @@ func (in Input) hasEnoughZones(current adminapi.Layout, updates []adminapi.RoleC
 		if i >= 0 {
 			now, _ = updates[i].Role()
 		}
-		if _, stores := now.Capacity.Storage(); stores {
+		if now.Stores() {
 			zones[now.Zone] = true
 		}
 	}

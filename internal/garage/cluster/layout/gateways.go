@@ -13,10 +13,7 @@ import (
 // that state, so the removal waits for no other operation.
 var deadGatewayChecks = []func(view) wait.Wait{checkAnswers, checkSites, checkSameLayout, checkOwnStaging}
 
-func isGateway(role adminapi.NodeRole) bool {
-	_, stores := role.Capacity.Storage()
-	return !stores
-}
+func isGateway(role adminapi.NodeRole) bool { return !role.Stores() }
 
 // compareGateways returns the gateway roles that differ from the spec. It never turns a storage role into a gateway,
 // which would drain it. It puts every gateway into a zone with storage, because Garage would count another zone towards

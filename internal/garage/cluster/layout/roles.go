@@ -1,6 +1,9 @@
 package layout
 
-import "github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+import (
+	"github.com/holdfast-dev/holdfast/internal/garage/clients/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+)
 
 // MayHave reports whether the node may have a role: one of the reported layouts contains it, or none was reported.
 func MayHave(shown []adminapi.Layout, id adminapi.NodeID) bool {
@@ -16,17 +19,10 @@ func MayHave(shown []adminapi.Layout, id adminapi.NodeID) bool {
 
 // StorageNodes counts the storage roles.
 func StorageNodes(roles []adminapi.NodeRole) int {
-	const noNode = ""
-	return StorageNodesExcept(roles, noNode)
+	return lists.Count(roles, adminapi.NodeRole.Stores)
 }
 
 // StorageNodesExcept counts the storage roles other than that of id.
 func StorageNodesExcept(roles []adminapi.NodeRole, id adminapi.NodeID) int {
-	storing := 0
-	for _, role := range roles {
-		if _, stores := role.Capacity.Storage(); stores && role.ID != id {
-			storing++
-		}
-	}
-	return storing
+	return lists.Count(roles, func(role adminapi.NodeRole) bool { return role.Stores() && role.ID != id })
 }

@@ -16,9 +16,8 @@ func (s Snapshot) RemoteNodes() Nodes {
 	}
 
 	var nodes Nodes
-	for _, role := range s.Newest().Layout.Roles {
-		_, stores := role.Capacity.Storage()
-		if _, local := s.Nodes.WithID(role.ID); stores && !local {
+	for _, role := range s.Newest().Layout.StorageRoles() {
+		if _, local := s.Nodes.WithID(role.ID); !local {
 			nodes = append(nodes, placeholder(role.ID))
 		}
 	}

@@ -265,10 +265,8 @@ func layoutKey(snap observe.Snapshot) string {
 	var ids []string
 	for _, view := range views {
 		process, _ := view.Get()
-		for _, role := range process.Layout.Roles {
-			if _, stores := role.Capacity.Storage(); stores {
-				ids = append(ids, string(role.ID))
-			}
+		for _, role := range process.Layout.StorageRoles() {
+			ids = append(ids, string(role.ID))
 		}
 	}
 	if len(ids) == 0 {

@@ -243,8 +243,7 @@ func (n Node) whyRoleUnproved(report Report, ours func() referenceLayout) string
 	}
 
 	confirms := func(role adminapi.NodeRole) bool {
-		_, stores := role.Capacity.Storage()
-		return stores && lists.All(want, func(tag string) bool { return slices.Contains(role.Tags, tag) })
+		return role.Stores() && lists.All(want, func(tag string) bool { return slices.Contains(role.Tags, tag) })
 	}
 	if slices.ContainsFunc(roles, confirms) {
 		return ""

@@ -167,9 +167,8 @@ func postponesRepairs(m *Member) bool {
 // hasUnverifiedDestination reports whether a repair proves nothing about some storage node, because the operator does
 // not repair that node or does not know its RPC timeout.
 func (p *proof) hasUnverifiedDestination() bool {
-	return slices.ContainsFunc(p.latest.Roles, func(role adminapi.NodeRole) bool {
-		_, stores := role.Capacity.Storage()
-		return stores && !slices.ContainsFunc(p.destinations(), func(m *Member) bool { return m.ID == role.ID && !m.Relayed })
+	return slices.ContainsFunc(p.latest.StorageRoles(), func(role adminapi.NodeRole) bool {
+		return !slices.ContainsFunc(p.destinations(), func(m *Member) bool { return m.ID == role.ID && !m.Relayed })
 	})
 }
 

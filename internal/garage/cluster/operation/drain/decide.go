@@ -263,8 +263,7 @@ func (p *proof) sourceIsExternal() bool { return p.source != nil && p.source.Ext
 func (p *proof) destinations() []*Member {
 	return p.filterMembers(func(m *Member) bool {
 		return m.ID != p.journal.ID && slices.ContainsFunc(p.latest.Roles, func(r adminapi.NodeRole) bool {
-			_, storage := r.Capacity.Storage()
-			return r.ID == m.ID && storage
+			return r.ID == m.ID && r.Stores()
 		})
 	})
 }

@@ -29,7 +29,7 @@ func checkFreeSpace(p *proof) wait.Wait {
 	state, responded := p.sourceState()
 	var free, most uint64
 	for _, role := range p.latest.Roles {
-		if _, stores := role.Capacity.Storage(); !stores {
+		if !role.Stores() {
 			continue
 		}
 

@@ -299,10 +299,8 @@ func hasExactCounts(state MemberState) bool {
 func checkSurvivors(p *proof) wait.Wait {
 	storage := 0
 	source := false
-	for _, role := range p.latest.Roles {
-		_, stores := role.Capacity.Storage()
+	for _, role := range p.latest.StorageRoles() {
 		switch {
-		case !stores: // a gateway
 		case role.ID == p.journal.ID:
 			source = true
 		case !p.leaves(role.ID):

@@ -64,11 +64,10 @@ func (d *decision) strayRoles() []adminapi.NodeRole {
 	newest := slices.MaxFunc(d.witnesses, func(a, b observe.Process) int {
 		return cmp.Compare(a.Layout.Version, b.Layout.Version)
 	})
-	return slices.DeleteFunc(slices.Clone(newest.Layout.Roles), func(role adminapi.NodeRole) bool {
-		_, stores := role.Capacity.Storage()
+	return slices.DeleteFunc(newest.Layout.StorageRoles(), func(role adminapi.NodeRole) bool {
 		_, recorded := observe.LostRecord(d.Cluster, role.ID)
 		remote := d.Cluster.IsFederated() && role.Zone != d.Cluster.Spec.Zone
-		return !stores || recorded || remote || isInUse(d.Snapshot, role.ID)
+		return recorded || remote || isInUse(d.Snapshot, role.ID)
 	})
 }
 

@@ -159,7 +159,7 @@ func (s *subject) addLayout(snap observe.Snapshot) {
 	view := snap.Newest()
 	zones := map[string]bool{}
 	for _, role := range view.Layout.Roles {
-		if _, stores := role.Capacity.Storage(); !stores {
+		if !role.Stores() {
 			continue
 		}
 		zones[role.Zone] = true

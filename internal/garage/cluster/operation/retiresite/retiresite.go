@@ -141,7 +141,7 @@ func (in Input) isLocal(role adminapi.NodeRole) bool {
 func (in Input) checkCanStart() wait.Wait {
 	survivors := 0
 	for _, role := range in.Layout.Roles {
-		if _, stores := role.Capacity.Storage(); stores && !in.isLocal(role) {
+		if role.Stores() && !in.isLocal(role) {
 			survivors++
 		}
 	}

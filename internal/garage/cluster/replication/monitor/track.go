@@ -403,12 +403,10 @@ func (m *Memory) acceptance(cluster *v1beta2.GarageCluster) consent.Consent {
 // placement returns a digest of what determines the owners of blocks. Gateways and tags do not.
 func placement(current adminapi.Layout) string {
 	change := adminapi.LayoutChange{Redundancy: &current.Redundancy}
-	for _, role := range current.Roles {
-		if _, stores := role.Capacity.Storage(); stores {
-			partitions, _ := role.StoredPartitions.Get()
-			share := adminapi.Role{Zone: role.Zone, Capacity: adminapi.Bytes(partitions)}
-			change.Roles = append(change.Roles, adminapi.Assign(role.ID, share))
-		}
+	for _, role := range current.StorageRoles() {
+		partitions, _ := role.StoredPartitions.Get()
+		share := adminapi.Role{Zone: role.Zone, Capacity: adminapi.Bytes(partitions)}
+		change.Roles = append(change.Roles, adminapi.Assign(role.ID, share))
 	}
 	return layout.Hash(change)
 }

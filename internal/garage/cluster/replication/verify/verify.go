@@ -457,13 +457,8 @@ func (t Task) participants(current adminapi.Layout, round int) []adminapi.NodeID
 	return storageNodes(current)
 }
 
-func storageNodes(current adminapi.Layout) (ids []adminapi.NodeID) {
-	for _, role := range current.Roles {
-		if _, stores := role.Capacity.Storage(); stores {
-			ids = append(ids, role.ID)
-		}
-	}
-	return ids
+func storageNodes(current adminapi.Layout) []adminapi.NodeID {
+	return lists.Map(current.StorageRoles(), func(role adminapi.NodeRole) adminapi.NodeID { return role.ID })
 }
 
 // A caller sends the Admin API requests of one round.

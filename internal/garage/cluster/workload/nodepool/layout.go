@@ -40,9 +40,8 @@ func (s *State) addRoles(roles []adminapi.NodeRole) {
 			node: render.TagValue(role.Tags, v1beta2.TagKubernetesNode),
 		}
 		_, lost := observe.LostRecord(s.cluster, role.ID) // its replacement may run on the same Node
-		_, stores := role.Capacity.Storage()
 		taggedAsMember := key.pool != "" && key.node != "" && slices.Contains(role.Tags, render.ClusterTag(s.cluster))
-		if stores && !lost && taggedAsMember {
+		if role.Stores() && !lost && taggedAsMember {
 			slot := s.slot(key)
 			slot.RoleIDs = append(slot.RoleIDs, string(role.ID))
 		}
@@ -118,15 +117,13 @@ func (s *State) summarizeLayout(snap observe.Snapshot, view observe.Process, pla
 // countRoles counts staged additions and joining nodes, but not staged removals, which may never be applied.
 func (s *State) countRoles(snap observe.Snapshot, current adminapi.Layout) int {
 	roles := map[string]bool{} // by node ID, or by name while the ID is unknown
-	for _, role := range current.Roles {
-		if _, stores := role.Capacity.Storage(); stores {
-			roles[string(role.ID)] = true
-		}
+	for _, role := range current.StorageRoles() {
+		roles[string(role.ID)] = true
 	}
 
 	for _, change := range current.Staged {
 		role, assigned := change.Role()
-		if _, stores := role.Capacity.Storage(); assigned && stores {
+		if assigned && role.Stores() {
 			roles[string(change.Node())] = true
 		}
 	}
