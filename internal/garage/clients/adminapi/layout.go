@@ -28,6 +28,11 @@ type Layout struct {
 // StorageRoles returns the roles of this version without those of the gateways.
 func (l Layout) StorageRoles() []NodeRole { return lists.Filter(l.Roles, NodeRole.Stores) }
 
+// StagedChange returns everything that is staged for the next version.
+func (l Layout) StagedChange() LayoutChange {
+	return LayoutChange{Roles: l.Staged, Redundancy: l.StagedRedundancy}
+}
+
 // NodeRole is a node with its role.
 type NodeRole struct {
 	ID NodeID
@@ -187,6 +192,9 @@ type LayoutChange struct {
 	Redundancy *ZoneRedundancy
 }
 
+// IsEmpty reports whether the change has neither a role nor a zone redundancy.
+func (c LayoutChange) IsEmpty() bool { return len(c.Roles) == 0 && c.Redundancy == nil }
+
 // UpdateClusterLayout stages a change and returns the resulting layout. An empty change or an invalid role is Refused
 // without sending a request.
 //
@@ -194,7 +202,7 @@ type LayoutChange struct {
 // silently discards staged changes. Use a single writer, and read the staged changes back before applying them.
 func (c *Client) UpdateClusterLayout(ctx context.Context, change LayoutChange) (Layout, error) {
 	op := writeCall("UpdateClusterLayout", nil)
-	if len(change.Roles) == 0 && change.Redundancy == nil {
+	if change.IsEmpty() {
 		return Layout{}, c.fail(op, Refused, "the change is empty")
 	}
 

@@ -127,14 +127,14 @@ func apply(ctx context.Context, writer API, action Action, witnesses []API) erro
 		return err
 	}
 
-	if empty(stagedIn(current)) && current.Version == action.Version-1 {
+	if current.StagedChange().IsEmpty() && current.Version == action.Version-1 {
 		current, err = stage(ctx, writer, action)
 		if err != nil {
 			return err
 		}
 	}
 
-	if current.Version != action.Version-1 || !same(stagedIn(current), action.Change) {
+	if current.Version != action.Version-1 || !same(current.StagedChange(), action.Change) {
 		return errLayoutChanged
 	}
 	if err := confirmStaged(ctx, witnesses, action); err != nil {
@@ -171,7 +171,7 @@ func stage(ctx context.Context, writer API, action Action) (adminapi.Layout, err
 	}
 
 	current, err := writer.GetClusterLayout(ctx)
-	staged := stagedIn(current)
+	staged := current.StagedChange()
 	if err == nil && current.Version != action.Version-1 && within(staged, action.Change) {
 		err = withdraw(ctx, writer, Action{Version: current.Version, Hash: Hash(staged)})
 		current.Staged = nil
@@ -194,7 +194,7 @@ func within(part, of adminapi.LayoutChange) bool {
 	}
 
 	redundancyIncluded := part.Redundancy == nil || ptr.Equal(part.Redundancy, of.Redundancy)
-	return !empty(part) && redundancyIncluded
+	return !part.IsEmpty() && redundancyIncluded
 }
 
 // previewMismatch describes how the previewed layout differs from the current layout plus the change, or returns "".
@@ -229,7 +229,7 @@ func withdraw(ctx context.Context, writer API, action Action) error {
 	if err != nil {
 		return err
 	}
-	if current.Version != action.Version || Hash(stagedIn(current)) != action.Hash {
+	if current.Version != action.Version || Hash(current.StagedChange()) != action.Hash {
 		return errLayoutChanged
 	}
 

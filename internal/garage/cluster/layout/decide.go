@@ -210,7 +210,7 @@ func (v view) earlierRejection(hash string) string {
 // Idle reports whether the layout matches the spec and has synced.
 func (p Plan) Idle() bool { return !p.Wanted && p.Settled }
 
-func (v view) wanted() bool { return !empty(v.change) || len(v.lost) > 0 }
+func (v view) wanted() bool { return !v.change.IsEmpty() || len(v.lost) > 0 }
 
 // ignoringDrain returns the view for a change that must not wait for a running drain. What the drain has staged would
 // be applied too, so it then counts as foreign.
@@ -222,7 +222,7 @@ func (v view) ignoringDrain() view {
 // isUnwanted reports whether the staged change is unwanted. During a drain the change may be the drain's own, so
 // it is unwanted only if the user has requested its revert.
 func (v view) isUnwanted(staged adminapi.LayoutChange) bool {
-	if empty(staged) || same(staged, v.change) {
+	if staged.IsEmpty() || same(staged, v.change) {
 		return false
 	}
 	return v.Draining == "" || v.requested(RequestRevert, Hash(staged))
@@ -497,26 +497,18 @@ func reasonForUpdates(updated []string, redundancy *adminapi.ZoneRedundancy) str
 
 // stagedNow returns the writer's staged change or, if it has none, the first one that another node reports.
 func (v view) stagedNow() adminapi.LayoutChange {
-	if staged := stagedIn(v.layout); !empty(staged) {
+	if staged := v.layout.StagedChange(); !staged.IsEmpty() {
 		return staged
 	}
 
 	for _, node := range v.Nodes {
 		if seen, known := node.View.Get(); known {
-			if staged := stagedIn(seen.Layout); !empty(staged) {
+			if staged := seen.Layout.StagedChange(); !staged.IsEmpty() {
 				return staged
 			}
 		}
 	}
 	return adminapi.LayoutChange{}
-}
-
-func stagedIn(layout adminapi.Layout) adminapi.LayoutChange {
-	return adminapi.LayoutChange{Roles: layout.Staged, Redundancy: layout.StagedRedundancy}
-}
-
-func empty(change adminapi.LayoutChange) bool {
-	return len(change.Roles) == 0 && change.Redundancy == nil
 }
 
 // same reports whether two changes are equal, ignoring role order.

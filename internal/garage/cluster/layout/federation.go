@@ -132,7 +132,7 @@ func confirmStaged(ctx context.Context, witnesses []API, action Action) error {
 		if err != nil {
 			return err
 		}
-		if current.Version != action.Version-1 || !same(stagedIn(current), action.Change) {
+		if current.Version != action.Version-1 || !same(current.StagedChange(), action.Change) {
 			return errLayoutChanged
 		}
 	}
@@ -142,7 +142,7 @@ func confirmStaged(ctx context.Context, witnesses []API, action Action) error {
 // planJointLayout plans the first layout of a federation, in which no site may have enough nodes on its own. Every site
 // stages its own roles, and the coordinating site applies them together.
 func (v view) planJointLayout(plan Plan) Plan {
-	staged := stagedIn(v.layout)
+	staged := v.layout.StagedChange()
 	plan.Wanted = true
 	if v.stagedObsolete(staged) || v.requested(RequestRevert, Hash(staged)) {
 		return v.planRevert(plan, Hash(staged)) // the other sites then stage their roles again

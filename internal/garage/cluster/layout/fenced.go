@@ -69,7 +69,7 @@ func (v view) planRecovery(plan Plan) Plan {
 		return v.withdraw(plan, staged)
 	}
 
-	if empty(v.change) {
+	if v.change.IsEmpty() {
 		plan.Gates = wait.Closed(GateConnected.Closed("a lost node still has a role").
 			With(wait.Do("Follow condition " + v1beta2.ConditionStorageRecoveryReady)))
 		return plan

@@ -275,7 +275,7 @@ func (v view) expectedNodes() map[adminapi.NodeID]string {
 func checkEnoughHealthy(v view) wait.Wait {
 	nodes := len(v.expectedNodes())
 	closed := CheckMinHealthy(nodes, v.MinHealthy)
-	if !closed.Blocks() || empty(v.change) {
+	if !closed.Blocks() || v.change.IsEmpty() {
 		return wait.Wait{}
 	}
 
@@ -360,7 +360,7 @@ func checkOwnStaging(v view) wait.Wait {
 	var found Findings
 	for _, node := range v.Nodes {
 		seen, known := node.View.Get()
-		if staged := stagedIn(seen.Layout); known && !empty(staged) && !same(staged, v.change) {
+		if staged := seen.Layout.StagedChange(); known && !staged.IsEmpty() && !same(staged, v.change) {
 			found.Add(node.Name, fmt.Sprintf("%s has staged layout changes that the operator did not make: %s",
 				node.Name, msgfmt.Names(describe(staged))))
 		}

@@ -94,7 +94,7 @@ func (in Input) requested(kind RequestKind, hash string) bool {
 
 func evaluateRevert(v view) Verdict {
 	staged := v.stagedNow()
-	if empty(staged) {
+	if staged.IsEmpty() {
 		return Verdict{Done: true}
 	}
 	if same(staged, v.change) {
@@ -109,7 +109,7 @@ func evaluateRevert(v view) Verdict {
 
 func evaluateForce(v view) Verdict {
 	if len(v.layout.Roles) > 0 {
-		if v.Request.isAccepted() || empty(v.change) {
+		if v.Request.isAccepted() || v.change.IsEmpty() {
 			return Verdict{Done: true}
 		}
 		return Verdict{Refused: "a layout already exists; force-layout-apply only affects the initial layout"}

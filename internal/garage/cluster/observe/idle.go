@@ -169,7 +169,7 @@ func isSettled(p Process) bool {
 }
 
 func hasStagedChanges(layout adminapi.Layout) bool {
-	return len(layout.Staged) > 0 || layout.StagedRedundancy != nil
+	return !layout.StagedChange().IsEmpty()
 }
 
 // viewOf returns a digest of the parts of a status that stay the same in an idle cluster. The addresses reveal a member

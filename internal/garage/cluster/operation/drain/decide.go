@@ -289,10 +289,6 @@ func removal(id adminapi.NodeID) adminapi.LayoutChange {
 	return adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(id)}}
 }
 
-func staged(at adminapi.Layout) adminapi.LayoutChange {
-	return adminapi.LayoutChange{Roles: at.Staged, Redundancy: at.StagedRedundancy}
-}
-
 // hashOf returns a digest of the layout's roles and zone redundancy.
 func hashOf(at adminapi.Layout) string {
 	all := adminapi.LayoutChange{Redundancy: &at.Redundancy}

@@ -337,8 +337,8 @@ func checkForeignStaging(p *proof, hash string) wait.Wait {
 	var found layout.Findings
 	for i := range p.Members {
 		state, known := p.Members[i].State.Get()
-		what := staged(state.Layout)
-		if known && !isEmptyChange(what) && layout.Hash(what) != hash {
+		what := state.Layout.StagedChange()
+		if known && !what.IsEmpty() && layout.Hash(what) != hash {
 			found.Add(p.Members[i].Name, p.Members[i].Name+foreignChanges)
 		}
 	}
@@ -346,10 +346,6 @@ func checkForeignStaging(p *proof, hash string) wait.Wait {
 }
 
 const foreignChanges = " has staged layout changes that the operator did not make"
-
-func isEmptyChange(change adminapi.LayoutChange) bool {
-	return len(change.Roles) == 0 && change.Redundancy == nil
-}
 
 // checkSettled blocks until every managed member reports the newest layout and has synced it.
 func checkSettled(p *proof) wait.Wait {

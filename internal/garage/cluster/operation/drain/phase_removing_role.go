@@ -109,7 +109,7 @@ func (p *proof) checkRemovalVisible() wait.Wait {
 				state.Layout.Version, p.latest.Version))
 		case !layout.SameRoles(state.Layout, p.latest):
 			found.Add(m.Name, fmt.Sprintf("%s reports different roles for layout version %d", m.Name, p.latest.Version))
-		case !isEmptyChange(staged(state.Layout)):
+		case !state.Layout.StagedChange().IsEmpty():
 			foreign.Add(m.Name, m.Name+foreignChanges)
 		}
 	}
