@@ -84,7 +84,7 @@ func (r *reconciliation) stopIfHandleIdle(context.Context) outcome.Outcome {
 		return outcome.Continue()
 	}
 	r.out.report.Idle = true
-	return step.Requeue(cmp.Or(r.out.resyncPeriod, step.WhenSettled), "resync")
+	return outcome.Retry(cmp.Or(r.out.resyncPeriod, step.WhenSettled), "resync")
 }
 
 // checkExternalNodes validates the spec of a handle and its nodes, and verifies the node IDs.

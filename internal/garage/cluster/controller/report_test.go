@@ -122,7 +122,7 @@ func TestFailureRemainsDuringRetry(t *testing.T) {
 		s.reconcile(t, func(r *reporter) {
 			r.report.Processes = observe.Processes{}
 			r.report.Overdue = overdue
-			r.record(step.Requeue(step.WhenActed, "an earlier step acted"))
+			r.record(outcome.Retry(step.WhenActed, "an earlier step acted"))
 		})
 		expect(fmt.Sprint("after an early end, overdue: ", overdue), !overdue)
 	}

@@ -380,7 +380,7 @@ func (r *reconciliation) reportLostNodes(ctx context.Context) outcome.Outcome {
 // awaitResume ends the reconcile of a suspended cluster.
 func (r *reconciliation) awaitResume(context.Context) outcome.Outcome {
 	r.out.report.Idle = true
-	return step.Requeue(step.WhenSettled, "spec.maintenance.suspended is true")
+	return outcome.Retry(step.WhenSettled, "spec.maintenance.suspended is true")
 }
 
 func (r *reconciliation) syncGatewayBudget(ctx context.Context) outcome.Outcome {

@@ -239,12 +239,12 @@ func Run(
 	case plan.Action.Kind == Stop:
 		env.Events.Action(snap.Cluster, nil, "GatewayStopped", string(Stop),
 			"Stopped "+plan.Action.Gateway+", so that its clients reconnect before it loses its role")
-		return plan, step.Requeue(step.WhenActed, "a gateway is stopping")
+		return plan, outcome.Retry(step.WhenActed, "a gateway is stopping")
 	}
 
 	env.Events.Action(snap.Cluster, nil, "LayoutChanged", string(plan.Action.Kind),
 		fmt.Sprintf("Layout version %d: %s", plan.Action.Version, plan.Action.For))
-	return plan, step.Requeue(step.WhenActed, "the layout was changed")
+	return plan, outcome.Retry(step.WhenActed, "the layout was changed")
 }
 
 // act takes the plan's action. It excludes the other layout writers meanwhile.

@@ -80,9 +80,6 @@ var (
 	GateAdminAPI = wait.Gate{Name: "AdminAPIResponds", Patience: wait.Startup, Reason: v1beta2.ReasonReconcileFailed}
 )
 
-// Requeue ends the reconcile and schedules the next one.
-func Requeue(after time.Duration, reason string) outcome.Outcome { return outcome.Retry(after, reason) }
-
 // Block ends the reconcile if any gate is closed. The Ready condition reports the waits of an outcome as
 // ReconcileFailed, so the ordinary waits of an operation belong in its plan instead.
 func Block(waits ...wait.Wait) outcome.Outcome {

@@ -154,7 +154,7 @@ func AddMembers(
 		if err := applyNode(ctx, env, snap, desired, Plan{Add: missing}); err != nil {
 			return step.Fail(snap.Cluster, err)
 		}
-		result = step.Requeue(step.WhenActed, "the nodes of the migration were created")
+		result = outcome.Retry(step.WhenActed, "the nodes of the migration were created")
 	}
 	return result
 }
@@ -177,7 +177,7 @@ func AddSurplus(
 			return step.Fail(snap.Cluster, err)
 		}
 	}
-	return step.Requeue(step.WhenActed, "the nodes of an unfinished scale-down were created")
+	return outcome.Retry(step.WhenActed, "the nodes of an unfinished scale-down were created")
 }
 
 // PreviewSurplus returns the steps for the nodes that AddSurplus would create.

@@ -47,7 +47,7 @@ func correctVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) ou
 		}
 
 		if stop || len(discard) > 0 {
-			result = step.Requeue(step.WhenActed, "volumes are being recreated")
+			result = outcome.Retry(step.WhenActed, "volumes are being recreated")
 		}
 	}
 	return result

@@ -176,7 +176,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities id
 		// Garage can list a connected peer as down for 30 seconds, during which the rollout must report its wait.
 		return outcome.Outcome{Acted: true}
 	}
-	return step.Requeue(step.WhenActed, "members are connecting")
+	return outcome.Retry(step.WhenActed, "members are connecting")
 }
 
 // mustStayApart reports whether the nodes of a new cluster are too few for a layout, or run an outdated configuration.
@@ -233,7 +233,7 @@ func RunThroughEndpoint(
 	}
 
 	env.Events.Action(snap.Cluster, nil, "PeersConnected", "Connect", "Connected the Admin API endpoint to missing peers")
-	return step.Requeue(step.WhenActed, "members are connecting")
+	return outcome.Retry(step.WhenActed, "members are connecting")
 }
 
 // RPCAddress returns the node's RPC address, or "" if other members must not connect to it yet.

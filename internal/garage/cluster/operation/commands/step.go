@@ -32,7 +32,7 @@ func Run(
 		return nil, step.Abort(err) // the operation has not started, so the final status must not record it
 	}
 	if plan.Step == Record {
-		return last, step.Requeue(step.WhenActed, "an operation was recorded")
+		return last, outcome.Retry(step.WhenActed, "an operation was recorded")
 	}
 
 	if plan.Step == Execute {
@@ -64,7 +64,7 @@ func Run(
 	emitResult(env.Events, snap.Cluster, last)
 	last = last.DeepCopy()
 	last.Consumed = new(true)
-	return last, step.Requeue(step.WhenActed, "an operation finished")
+	return last, outcome.Retry(step.WhenActed, "an operation finished")
 }
 
 // Preview returns what the requested operations would discard, and which of them would be refused.

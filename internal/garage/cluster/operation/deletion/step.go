@@ -70,7 +70,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 	if err != nil {
 		return result, step.Fail(snap.Cluster, err)
 	}
-	return result, step.Requeue(step.WhenActed, "a node is being finalized")
+	return result, outcome.Retry(step.WhenActed, "a node is being finalized")
 }
 
 // maxTeardownActions bounds the work of one reconcile.

@@ -62,7 +62,7 @@ func Run(
 	if err := journal.Intend(ctx, result); err != nil {
 		return result, step.Abort(err)
 	}
-	return result, step.Requeue(step.WhenBusy, "a drain started or its proof was withdrawn")
+	return result, outcome.Retry(step.WhenBusy, "a drain started or its proof was withdrawn")
 }
 
 // mustPersistFirst reports whether a drain starts or loses its proof. No later step may run on the old journal.
@@ -120,16 +120,16 @@ func act(
 	}
 
 	if rejected {
-		return result, step.Requeue(step.WhenUnsettled, confirmed.Journal.Refused)
+		return result, outcome.Retry(step.WhenUnsettled, confirmed.Journal.Refused)
 	}
 
 	node, _ := snap.Nodes.Get(persisted.GarageNodeName) // may no longer exist
 	env.Events.Action(snap.Cluster, node.GarageNode, eventReason, string(action.Kind),
 		eventNote(snap.Nodes, persisted.GarageNodeName, action, confirmed))
 	if action.Kind == Launch {
-		return result, step.Requeue(requeueAfterLaunch, "waiting for the repair worker to appear")
+		return result, outcome.Retry(requeueAfterLaunch, "waiting for the repair worker to appear")
 	}
-	return result, step.Requeue(step.WhenActed, "the drain advanced")
+	return result, outcome.Retry(step.WhenActed, "the drain advanced")
 }
 
 // actLocked takes an action. One that writes the layout excludes the other writers meanwhile.
@@ -149,14 +149,14 @@ func reportAbandoned(env step.Env, cluster *v1beta2.GarageCluster, old v1beta2.S
 	if _, lost := observe.LostRecord(cluster, adminapi.NodeID(old.GarageNodeID)); lost {
 		env.Events.Action(cluster, nil, eventReason, string(Abandon),
 			"Ended the drain of "+old.GarageNodeName+", which is now replaced as a lost node")
-		return step.Requeue(step.WhenActed, "the drain's source is lost")
+		return outcome.Retry(step.WhenActed, "the drain's source is lost")
 	}
 
 	note := fmt.Sprintf("Drain abandoned: %s was deleted before its data was verified on the other nodes. "+
 		"If it still has a layout role, the status shows how to remove that role within ten minutes.",
 		old.GarageNodeName)
 	env.Events.Report(cluster, []events.Event{{Type: corev1.EventTypeWarning, Reason: "DrainAbandoned", Note: note}})
-	return step.Requeue(step.WhenActed, "the drain was abandoned")
+	return outcome.Retry(step.WhenActed, "the drain was abandoned")
 }
 
 // deleteSurplus deletes at most one GarageNode that a scale-down removes and that stores no needed data.
@@ -172,7 +172,7 @@ func deleteSurplus(ctx context.Context, env step.Env, snap observe.Snapshot, pla
 	node, _ := snap.Nodes.Get(names[0])
 	env.Events.Action(node.GarageNode, nil, "NodeDismissed", "Delete",
 		"Deleted the GarageNode: spec.storage no longer includes it and it stores no needed data")
-	return step.Requeue(step.WhenActed, "a node is being deleted")
+	return outcome.Retry(step.WhenActed, "a node is being deleted")
 }
 
 func newActor(env step.Env, snap observe.Snapshot, rebuild step.Builder[Input]) *Actor {

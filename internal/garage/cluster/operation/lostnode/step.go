@@ -74,7 +74,7 @@ func Run(
 	isRecorded := equality.Semantic.DeepEqual(plan.Lost, snap.Cluster.Status.LostNodes) &&
 		equality.Semantic.DeepEqual(plan.Automatic.Status.Actions, snap.Cluster.Status.AutomaticRecovery.Actions)
 	if len(plan.Actions) > 0 || !isRecorded {
-		return &plan, step.Requeue(step.WhenActed, "the recovery advanced") // later steps read the persisted records
+		return &plan, outcome.Retry(step.WhenActed, "the recovery advanced") // later steps read the persisted records
 	}
 
 	out := metadatarepair.Run(ctx, env, snap)
@@ -236,7 +236,7 @@ func confirmAndAct(
 		env.Events.Action(snap.Cluster, node.GarageNode, autorecovery.Reason, string(request.Action), note)
 		plan.Automatic.Status = plan.Automatic.Requested(env.Clock.Now())
 	}
-	return &plan, step.Requeue(step.WhenActed, "the recovery advanced")
+	return &plan, outcome.Retry(step.WhenActed, "the recovery advanced")
 }
 
 // lossRecord returns the entry of status.lostNodes for Accept or AcceptRole.

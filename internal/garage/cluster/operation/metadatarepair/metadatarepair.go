@@ -77,7 +77,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outco
 		}
 
 		env.Events.Action(node.GarageNode, nil, "MetadataRepair", string(next), note)
-		return step.Requeue(step.WhenActed, "the repair advanced")
+		return outcome.Retry(step.WhenActed, "the repair advanced")
 	}
 
 	return outcome.Continue()

@@ -67,7 +67,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *healt
 	}
 	node, _ := snap.Nodes.Get(plan.Stop)
 	env.Events.Action(snap.Cluster, node.GarageNode, Operation, "Stop", "Taking "+plan.Stop+" out of service")
-	return plan, step.Requeue(step.WhenActed, "a pool member is going out of service")
+	return plan, outcome.Retry(step.WhenActed, "a pool member is going out of service")
 }
 
 // stop takes the member's Pod out of the S3 Service, and then deletes it. Another node can fail in between, so each

@@ -239,7 +239,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, settled bool)
 		}
 
 		env.Events.Action(snap.Cluster, target.GarageNode, "NodeCycle", string(state.Action), note)
-		return plan, step.Requeue(step.WhenActed, "a cycle advanced")
+		return plan, outcome.Retry(step.WhenActed, "a cycle advanced")
 	}
 
 	return plan, result

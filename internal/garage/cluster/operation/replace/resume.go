@@ -68,7 +68,7 @@ func Resume(
 
 		env.Events.Action(snap.Cluster, source.GarageNode, "NodeCycle", "Resume",
 			"Found the unfinished cycle of "+source.Name())
-		result = step.Requeue(step.WhenActed, "a cycle was resumed")
+		result = outcome.Retry(step.WhenActed, "a cycle was resumed")
 	}
 
 	return result

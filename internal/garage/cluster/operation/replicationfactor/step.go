@@ -123,7 +123,7 @@ func confirmAndAct(
 	if err != nil {
 		return recorded, step.Fail(snap.Cluster, err)
 	}
-	return recorded, step.Requeue(step.WhenActed, "the replication factor migration advanced")
+	return recorded, outcome.Retry(step.WhenActed, "the replication factor migration advanced")
 }
 
 // recordPhase writes the plan to the status if the migration advances.

@@ -227,7 +227,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, journal step.
 	}
 
 	env.Events.Action(snap.Cluster, nil, "SiteRetirement", "Record", note)
-	return plan, step.Requeue(step.WhenActed, "the retirement advanced")
+	return plan, outcome.Retry(step.WhenActed, "the retirement advanced")
 }
 
 func buildInput(snap observe.Snapshot) Input {

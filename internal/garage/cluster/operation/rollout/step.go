@@ -62,7 +62,7 @@ func Run(
 	}
 
 	emitAction(env.Events, snap, plan)
-	return plan, step.Requeue(step.WhenActed, "the rollout advanced")
+	return plan, outcome.Retry(step.WhenActed, "the rollout advanced")
 }
 
 // longRun is the age from which a Pod that closes its S3 port shows a new incident, and not a restart that has failed.

@@ -265,7 +265,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 	if plan := Decide(in, now); !plan.Start {
 		memory.Store(incarnations, plan.Round)
 		if plan.Round.Why == "" {
-			return step.Requeue(step.WhenActed, "the restarted node has caught up")
+			return outcome.Retry(step.WhenActed, "the restarted node has caught up")
 		}
 		return outcome.Continue()
 	}
@@ -280,7 +280,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 	if err := Act(ctx, connect, in, env.Clock.Now()); err != nil {
 		// The first call to a restarted peer often fails. The next reconcile reports the error and retries.
 		memory.Store(incarnations, Round{Why: err.Error(), Timer: in.timer(in.abandonedAt())})
-		return step.Requeue(step.WhenBusy, "the table sync did not start on every member")
+		return outcome.Retry(step.WhenBusy, "the table sync did not start on every member")
 	}
 
 	memory.Store(incarnations, Round{
@@ -289,7 +289,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 	})
 	env.Events.Action(snap.Cluster, node.GarageNode, "CatchUpStarted", "SyncTables",
 		"Started a table sync to send "+restarted+" the writes it missed")
-	return step.Requeue(step.WhenBusy, "a table sync started")
+	return outcome.Retry(step.WhenBusy, "a table sync started")
 }
 
 // querySenders returns the managed members, with the workers of those that have a sync in progress. The restarted one

@@ -364,7 +364,7 @@ func Record(
 		if err := env.Client.Patch(ctx, target, client.RawPatch(types.MergePatchType, patch)); err != nil {
 			return step.Fail(cluster, fmt.Errorf("recording the disk settings on %s %s: %w", h.Kind, target.GetName(), err))
 		}
-		result = step.Requeue(step.WhenActed, "disk settings were recorded")
+		result = outcome.Retry(step.WhenActed, "disk settings were recorded")
 	}
 	return result
 }

@@ -34,7 +34,7 @@ func SyncHandle(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluste
 		return outcome.Continue()
 	}
 	env.Events.Action(cluster, nil, "HistoryRestored", "Restore", "Restored the lost nodes of an earlier GarageCluster")
-	return step.Requeue(step.WhenActed, "the status was restored")
+	return outcome.Retry(step.WhenActed, "the status was restored")
 }
 
 func syncHandle(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (restored bool, err error) {

@@ -252,7 +252,7 @@ func RestoreCluster(
 	next.DeepCopyInto(cluster)
 	env.Events.Action(cluster, nil, "HistoryRestored", "Restore",
 		"Restored the records that an earlier GarageCluster left with the disks")
-	return step.Requeue(step.WhenActed, "the status was restored")
+	return outcome.Retry(step.WhenActed, "the status was restored")
 }
 
 // MissingMembers names the nodes without which an inherited migration must not continue. It would not purge their
@@ -334,7 +334,7 @@ func RestoreNodes(ctx context.Context, env step.Env, snap observe.Snapshot, hold
 
 		next.DeepCopyInto(h.Node)
 		env.Events.Action(h.Node, h.Object, "HistoryRestored", "Restore", "Restored the node's records from its disks")
-		result = step.Requeue(step.WhenActed, "node statuses were restored")
+		result = outcome.Retry(step.WhenActed, "node statuses were restored")
 	}
 	return result
 }

@@ -119,7 +119,7 @@ func Run(
 	}
 
 	if !hasCondition(snap.Cluster) { // without it, a pool that is removed again at once would never be cleaned up
-		return &plan, step.Requeue(step.WhenActed, "the first node-local pool was added")
+		return &plan, outcome.Retry(step.WhenActed, "the first node-local pool was added")
 	}
 	if failure := memory.probe(ctx, env, snap, plan.Actions); failure.Blocks() {
 		// A probe that expires is repeated, so its gate stays closed in between.
@@ -134,7 +134,7 @@ func Run(
 	if err := act(ctx, env, snap, others, plan.Actions); err != nil {
 		return &plan, step.Fail(snap.Cluster, err)
 	}
-	return &plan, step.Requeue(step.WhenActed, "a node-local pool changed")
+	return &plan, outcome.Retry(step.WhenActed, "a node-local pool changed")
 }
 
 // decide completes the state with the rendering and Garage's responses. Call it once per State.

@@ -70,7 +70,7 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) outc
 	}
 
 	if len(taken) > 0 {
-		return step.Requeue(step.WhenActed, "objects were reclaimed")
+		return outcome.Retry(step.WhenActed, "objects were reclaimed")
 	}
 	return result
 }
