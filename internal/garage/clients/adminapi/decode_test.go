@@ -304,10 +304,10 @@ var shapes = map[string]shape{
 	},
 	"block errors": {
 		call: get((*Client).ListBlockErrors),
-		body: of(`[{"blockHash":"cc","refcount":1,"errorCount":2,"lastTrySecsAgo":3,"nextTryInSecs":60}]`),
+		body: of(`[{"blockHash":"cc","refcount":1,"errorCount":2,"nextTryInSecs":60}]`),
 		want: Answer[[]BlockError]{
 			Node: nodeA, Value: []BlockError{
-				{Hash: "cc", References: 1, Errors: 2, LastTryAgo: 3 * time.Second, NextTryIn: time.Minute},
+				{Hash: "cc", References: 1, Errors: 2, NextTryIn: time.Minute},
 			},
 		},
 	},

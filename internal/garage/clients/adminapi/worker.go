@@ -288,16 +288,12 @@ type BlockError struct {
 	Hash string
 	// References is the block's reference count. Errors counts consecutive failures.
 	References, Errors uint64
-	// LastTryAgo and NextTryIn are in whole seconds.
-	LastTryAgo, NextTryIn time.Duration
+	// NextTryIn is in whole seconds.
+	NextTryIn time.Duration
 }
 
 // ListBlockErrors returns the node's blocks whose last resync failed.
 func (c *Client) ListBlockErrors(ctx context.Context) (Answer[[]BlockError], error) {
-	seconds := func(o *object, field string) time.Duration {
-		return time.Duration(required[uint32](o, field)) * time.Second
-	}
-
 	return invokeNode(ctx, c, readCall("ListBlockErrors", nil), nil, readEach(func(o *object) BlockError {
 		hash := required[string](o, "blockHash")
 		if len(hash) > hexIDLength { // callers keep the hashes in memory
@@ -307,8 +303,7 @@ func (c *Client) ListBlockErrors(ctx context.Context) (Answer[[]BlockError], err
 			Hash:       hash,
 			References: required[uint64](o, "refcount"),
 			Errors:     required[uint64](o, "errorCount"),
-			LastTryAgo: seconds(o, "lastTrySecsAgo"),
-			NextTryIn:  seconds(o, "nextTryInSecs"),
+			NextTryIn:  time.Duration(required[uint32](o, "nextTryInSecs")) * time.Second,
 		}
 	}))
 }
