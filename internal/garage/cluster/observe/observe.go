@@ -11,7 +11,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -80,7 +79,7 @@ func (n Node) RecoveryID() string {
 }
 
 // IsSuspended reports whether the user has suspended changes to the node.
-func (n Node) IsSuspended() bool { return ptr.Deref(n.GarageNode.Spec.Maintenance.Suspended, false) }
+func (n Node) IsSuspended() bool { return n.GarageNode.Spec.Maintenance.IsSuspended() }
 
 // WhySuspended returns an explanation if the user has suspended the node, and "" otherwise.
 func (n Node) WhySuspended() string {

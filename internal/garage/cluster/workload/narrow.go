@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/reach"
@@ -23,8 +24,7 @@ import (
 // spec, and changes nothing once Run has applied that. A suspended cluster keeps a Service that the user has edited.
 func NarrowServices(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (reach.Changes, error) {
 	var services corev1.ServiceList
-	ofCluster := client.MatchingLabels{v1beta2.LabelCluster: cluster.Name}
-	if err := env.Client.List(ctx, &services, client.InNamespace(cluster.Namespace), ofCluster); err != nil {
+	if err := observe.ListLabelled(ctx, env.Client, cluster, &services); err != nil {
 		return reach.Changes{}, fmt.Errorf("listing the Services: %w", err)
 	}
 	slices.SortFunc(services.Items, func(a, b corev1.Service) int { return strings.Compare(a.Name, b.Name) })

@@ -222,7 +222,7 @@ func (m *Memory) canCheckMeanwhile(snap observe.Snapshot) bool {
 		return n.isCatchingUp() || n.inDoubt() || n.isBeingChecked() || n.isSuspendedBehind()
 	}
 	isRestarting := status.StorageRollout.GarageNodeName != "" || status.FactorMigration.Running()
-	return m.unhealthy == "" && m.count(isUnready) == 0 && !isRestarting && !isSuspended(snap)
+	return m.unhealthy == "" && m.count(isUnready) == 0 && !isRestarting && !snap.Cluster.Spec.Maintenance.IsSuspended()
 }
 
 // checkCanVerify returns what the verification must wait for.
@@ -244,7 +244,7 @@ func (m *Memory) checkCanVerify(snap observe.Snapshot) wait.Wait {
 		return waiting("the recovery, restart or drain of " + busy + " must finish first")
 	case status.FactorMigration.Running():
 		return waiting("the replication factor is changing")
-	case len(suspended) > 0 || isSuspended(snap):
+	case len(suspended) > 0 || snap.Cluster.Spec.Maintenance.IsSuspended():
 		return waiting("spec.maintenance.suspended is true for " + cmp.Or(msgfmt.Names(suspended), "the cluster"))
 	case len(checking) > 0:
 		return waiting("the block files of " + msgfmt.Names(checking) + " are being compared with the metadata")
@@ -260,10 +260,6 @@ func busyNode(snap observe.Snapshot) string {
 		return cmp.Or(busy, snap.DrainingNode())
 	}
 	return busy
-}
-
-func isSuspended(snap observe.Snapshot) bool {
-	return ptr.Deref(snap.Cluster.Spec.Maintenance.Suspended, false)
 }
 
 // isNew reports whether every storage node has been up since before the first layout, and so before the first write.

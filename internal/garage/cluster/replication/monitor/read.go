@@ -79,7 +79,7 @@ func (n *member) read(
 	n.trackFullVolume(process, env.Clock.Now())
 	api, err := env.Admin.Client(ctx, n.node)
 	if err == nil {
-		paused := isSuspended(snap) || n.node.IsSuspended()
+		paused := snap.Cluster.Spec.Maintenance.IsSuspended() || n.node.IsSuspended()
 		err = n.readWorkers(ctx, api, dangling, paused)
 	}
 

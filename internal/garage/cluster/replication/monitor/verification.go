@@ -107,7 +107,7 @@ func verificationInterval(cluster *v1beta2.GarageCluster) time.Duration {
 // VerificationOverdueAt returns when the verification is overdue, or zero if it cannot be. A suspended cluster or node
 // is exempt. advancing is Result.Advancing, because a paused verification excuses no node.
 func VerificationOverdueAt(cluster *v1beta2.GarageCluster, nodes observe.Nodes, advancing bool) time.Time {
-	if isSuspended(observe.Snapshot{Cluster: cluster}) {
+	if cluster.Spec.Maintenance.IsSuspended() {
 		return time.Time{}
 	}
 
@@ -137,7 +137,7 @@ func (m *Memory) whyUnavailable(snap observe.Snapshot) string {
 	switch {
 	case m.unhealthy != "":
 		return "the cluster is not healthy"
-	case isSuspended(snap) || m.count((*member).isSuspendedBehind) > 0:
+	case snap.Cluster.Spec.Maintenance.IsSuspended() || m.count((*member).isSuspendedBehind) > 0:
 		return "the cluster, or a node that must catch up, is suspended"
 	case m.count(func(n *member) bool { return n.inDoubt() && !n.isBeingChecked() }) > 0:
 		return "a metadata database may be empty or rolled back"
