@@ -78,6 +78,9 @@ func address(server Server, scheme string, port int) string {
 	return scheme + "://" + net.JoinHostPort(server.Pod.Status.PodIP, strconv.Itoa(port))
 }
 
+// MonitorURL returns the address of the server's monitoring port, or "" if it has no Pod with an IP.
+func (s Server) MonitorURL() string { return address(s, "http", render.PortMonitor) }
+
 // ConnectionPrefix starts every connection key of a cluster. It omits the UID, which is unknown after deletion.
 func ConnectionPrefix(cluster client.ObjectKey) string { return cluster.String() + "/" }
 

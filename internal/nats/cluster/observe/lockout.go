@@ -39,7 +39,7 @@ func (o *Observer) CheckLockout(ctx context.Context, snap Snapshot, rendered ren
 			continue
 		}
 
-		found, err := api.IgnoresCredentials(ctx, address(server, "http", render.PortMonitor))
+		found, err := api.IgnoresCredentials(ctx, server.MonitorURL())
 		switch {
 		case err != nil:
 			return GateReady.Closedf("cannot tell whether spec.systemUser would lock out clients of %s: %v", server.Name, err)

@@ -228,7 +228,7 @@ func targetsByName(servers Servers) []settled.Target {
 
 // targetsByAddress returns the running servers for queries to their monitoring ports.
 func targetsByAddress(servers Servers) []settled.Target {
-	return targetsAt(servers, func(server Server) string { return address(server, "http", render.PortMonitor) })
+	return targetsAt(servers, Server.MonitorURL)
 }
 
 func targetsAt(servers Servers, at func(Server) string) []settled.Target {

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -128,7 +126,7 @@ func (a attempt) checkWitness(ctx context.Context, cluster *v1beta1.NatsCluster)
 	if err != nil {
 		return err
 	}
-	url := monitorURL(servers[0])
+	url := servers[0].MonitorURL()
 	if url == "" {
 		return errNotManaged
 	}
@@ -182,16 +180,8 @@ func (l location) observe(ctx context.Context) settled.Verdict {
 	defer lease.Release()
 
 	targets := lists.Map(l.servers, func(server observe.Server) settled.Target {
-		return settled.Target{Name: server.Name, At: monitorURL(server)}
+		return settled.Target{Name: server.Name, At: server.MonitorURL()}
 	})
 	return settled.Check(ctx, monitorapi.Client{}, targets, settled.WithJetStream,
 		l.cluster.Status.ToleratedDifferences...).WithMissedPurges(l.cluster.Status.SuspectedStreams)
-}
-
-// monitorURL returns "" for a server without an address.
-func monitorURL(server observe.Server) string {
-	if server.Pod == nil || server.Pod.Status.PodIP == "" {
-		return ""
-	}
-	return "http://" + net.JoinHostPort(server.Pod.Status.PodIP, strconv.Itoa(render.PortMonitor))
 }
