@@ -468,11 +468,10 @@ func (s Server) WhyNotServing() string {
 
 // Orphaned reports whether the Pod runs without a StatefulSet and would be outdated under a new one at revision.
 func (s Server) Orphaned(revision string) bool {
-	if s.StatefulSet != nil || s.Pod == nil || s.Pod.DeletionTimestamp != nil {
+	if s.StatefulSet != nil || s.Pod == nil {
 		return false
 	}
-	hasEnded := s.Pod.Status.Phase == corev1.PodFailed || s.Pod.Status.Phase == corev1.PodSucceeded
-	return !hasEnded && s.Pod.Annotations[v1beta1.AnnotationConfigRevision] != revision
+	return pods.IsActive(s.Pod) && s.Pod.Annotations[v1beta1.AnnotationConfigRevision] != revision
 }
 
 // PVCTerminating reports whether the PVC is being deleted. It disappears as soon as no Pod uses it.

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/transaction"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -232,11 +233,9 @@ func targetsByAddress(servers Servers) []settled.Target {
 }
 
 func targetsAt(servers Servers, at func(Server) string) []settled.Target {
-	var targets []settled.Target
-	for _, server := range servers.Running() {
-		targets = append(targets, settled.Target{Name: server.Name, At: at(server), ContainerStart: server.ContainerStart()})
-	}
-	return targets
+	return lists.Map(servers.Running(), func(server Server) settled.Target {
+		return settled.Target{Name: server.Name, At: at(server), ContainerStart: server.ContainerStart()}
+	})
 }
 
 // hasCredentials reports whether the spec has system account credentials.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -52,12 +53,7 @@ func Block(waits ...wait.Wait) outcome.Outcome {
 
 // First returns the first wait that blocks, or the zero Wait.
 func First(waits ...wait.Wait) wait.Wait {
-	for _, w := range waits {
-		if w.Blocks() {
-			return w
-		}
-	}
-	return wait.Wait{}
+	return lists.FirstOrZero(waits, wait.Wait.Blocks)
 }
 
 // IsFailure reports whether the wait is for a failed write, rather than for the spec or one of its references.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // A Range has the lowest and the highest observed value of a counter.
@@ -227,12 +228,7 @@ type Finding struct {
 
 // On returns the server's replica, or one with the state Unknown.
 func (g Group) On(server string) Replica {
-	for _, r := range g.Replicas {
-		if r.Server == server {
-			return r
-		}
-	}
-	return Replica{}
+	return lists.FirstOrZero(g.Replicas, func(r Replica) bool { return r.Server == server })
 }
 
 // AbsentUpTo returns the sequence up to which no replica has a message after the end of the server's. It is no higher

@@ -146,11 +146,8 @@ func (a accountReplicas) add(streams []monitorapi.Stream) {
 	}
 }
 
-func peerNames(peers []monitorapi.Peer) (names []string) {
-	for _, peer := range peers {
-		names = append(names, peer.Name)
-	}
-	return names
+func peerNames(peers []monitorapi.Peer) []string {
+	return lists.Map(peers, func(peer monitorapi.Peer) string { return peer.Name })
 }
 
 // addUnloaded adds the accounts that have streams, although no responding server runs JetStream for them.

@@ -383,11 +383,7 @@ func (e *evacuation) announce(reason, verb string, streams []placement.ID) {
 }
 
 func streamNames(streams []placement.ID) string {
-	var names []string
-	for _, id := range streams {
-		names = append(names, id.String())
-	}
-	return msgfmt.Names(names)
+	return msgfmt.Names(lists.Map(streams, placement.ID.String))
 }
 
 func accountStreams(streams []placement.ID) (list []v1beta1.AccountStream) {

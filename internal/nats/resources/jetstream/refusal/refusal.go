@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/jswire"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
 )
@@ -212,16 +213,12 @@ func (r Request) explainSubject(subject string, streams []jsapi.Info) Error {
 	}}
 }
 
-func (r Request) isSelected(subject string) bool {
-	covers := func(old string) bool { return wildcard.Covers(old, subject) }
-	return slices.ContainsFunc(jsapi.FiltersOf(r.Current), covers)
-}
-
 // AddsStoredSubjects reports whether an update selects messages that the stream may already have, and that the consumer
 // does not select now.
 func (r Request) AddsStoredSubjects(ctx context.Context) (bool, error) {
+	selected := jsapi.FiltersOf(r.Current)
 	for _, filter := range jsapi.FiltersOf(r.Config) {
-		if r.isSelected(filter) {
+		if discard.Covers(selected, []string{filter}) {
 			continue
 		}
 
@@ -229,7 +226,7 @@ func (r Request) AddsStoredSubjects(ctx context.Context) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if !isComplete || !lists.All(stored, r.isSelected) {
+		if !isComplete || !discard.Covers(selected, stored) {
 			return true, nil
 		}
 	}
