@@ -82,10 +82,10 @@ func (c *Cluster) handOver(ctx context.Context, id string) error {
 func (c *Cluster) ensureSuccessor(ctx context.Context, key adminapi.Key) (adminapi.Key, error) {
 	for attempt := range maxSuccessors {
 		hash := sha256.Sum256(fmt.Append(nil, key.ID, attempt))
-		id := fmt.Sprintf("GK%x", hash[:keyIDBytes])
+		id := fmt.Sprintf("GK%x", hash[:managed.KeyIDBytes])
 		successor, err := c.garage.GetKey(ctx, id)
 		if errors.Is(err, adminapi.ErrNoSuchKey) {
-			successor, err = c.garage.ImportKey(ctx, id, managed.RandomHex(keySecretBytes), key.Name)
+			successor, err = c.garage.ImportKey(ctx, id, managed.NewSecretKey(), key.Name)
 		}
 		if err != nil && !errors.Is(err, adminapi.ErrKeyExists) {
 			return adminapi.Key{}, err
@@ -94,6 +94,5 @@ func (c *Cluster) ensureSuccessor(ctx context.Context, key adminapi.Key) (admina
 			return successor, nil
 		}
 	}
-	id := "GK" + managed.RandomHex(keyIDBytes)
-	return c.garage.ImportKey(ctx, id, managed.RandomHex(keySecretBytes), key.Name)
+	return c.garage.ImportKey(ctx, managed.NewKeyID(), managed.NewSecretKey(), key.Name)
 }

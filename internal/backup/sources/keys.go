@@ -18,12 +18,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
-// The sizes of a Garage key's ID and secret, before they are encoded in hexadecimal.
-const (
-	keyIDBytes     = 12
-	keySecretBytes = 32
-)
-
 const (
 	// parallelKeys is the number of concurrent requests about keys. For each reply, Garage reads the key's buckets from
 	// its peers, one after another.
@@ -210,7 +204,7 @@ func (c *Cluster) expire(ctx context.Context, id string) (adminapi.Key, error) {
 func (c *Cluster) ensureKey(ctx context.Context, key *adminapi.Key, name string) error {
 	isNew := key.ID == ""
 	if isNew {
-		*key = adminapi.Key{ID: "GK" + managed.RandomHex(keyIDBytes), Secret: managed.RandomHex(keySecretBytes)}
+		*key = adminapi.Key{ID: managed.NewKeyID(), Secret: managed.NewSecretKey()}
 	}
 	if _, err := c.access.journal(ctx, v1alpha1.TemporaryKey, c.Name, key.ID); err != nil {
 		return err

@@ -177,9 +177,8 @@ func (s *syncer) ensureEmptyingKey(ctx context.Context) (string, error) {
 		return unused[0].ID, nil
 	}
 
-	const idBytes, secretBytes = 12, 32
-	id := "GK" + managed.RandomHex(idBytes)
-	_, err = s.Garage.ImportKey(ctx, id, managed.RandomHex(secretBytes), emptying.KeyName(s.observed))
+	id := managed.NewKeyID()
+	_, err = s.Garage.ImportKey(ctx, id, managed.NewSecretKey(), emptying.KeyName(s.observed))
 	return id, err
 }
 

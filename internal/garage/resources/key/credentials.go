@@ -33,15 +33,6 @@ var (
 	gateHandover = wait.Gate{Name: "KeyHandover", Reason: v1beta1.ReasonKeyConflict}
 )
 
-// The random bytes in generated credentials. Garage before 2.3 accepts no other lengths.
-const (
-	accessKeyIDBytes = 12
-	secretKeyBytes   = 32
-)
-
-func newAccessKeyID() string { return "GK" + managed.RandomHex(accessKeyIDBytes) }
-func newSecretKey() string   { return managed.RandomHex(secretKeyBytes) }
-
 // ensureKey creates, imports or rotates the key, and journals the access that later steps grant.
 func (s *syncer) ensureKey(ctx context.Context) error {
 	status := &s.key.Status
@@ -57,7 +48,7 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 		if err := s.restoreKey(ctx); err != nil {
 			return err
 		}
-		status.AccessKeyID = cmp.Or(s.observed.ID, newAccessKeyID())
+		status.AccessKeyID = cmp.Or(s.observed.ID, managed.NewKeyID())
 	case len(replaced) == 0 && !policy.IsHalfDeleted(s.key, s.observed): // the current key stays
 	case status.PreviousKey != nil:
 		previous := status.PreviousKey.AccessKeyID
@@ -75,7 +66,7 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 				"Key "+status.AccessKeyID+" was revoked by an earlier deletion or rotation, and gets new credentials")
 		}
 		status.PreviousKey = &v1beta1.PreviousKey{AccessKeyID: status.AccessKeyID}
-		status.AccessKeyID = newAccessKeyID()
+		status.AccessKeyID = managed.NewKeyID()
 		status.RotationRevision = revision
 		status.ExpiresAt = nil
 		s.observed = adminapi.Key{}
@@ -102,7 +93,7 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 // an administrator deleted it, Garage refuses the ID and the key gets new credentials.
 func (s *syncer) generateKey(ctx context.Context) error {
 	id := s.key.Status.AccessKeyID
-	secret := cmp.Or(s.storedSecretKey(), newSecretKey())
+	secret := cmp.Or(s.storedSecretKey(), managed.NewSecretKey())
 	err := s.createKey(ctx, id, secret)
 	wasDeleted := err == nil && !s.keyExists()
 	if !wasDeleted {
@@ -110,12 +101,12 @@ func (s *syncer) generateKey(ctx context.Context) error {
 		return cmp.Or(err, foreign)
 	}
 
-	s.key.Status.AccessKeyID = newAccessKeyID()
+	s.key.Status.AccessKeyID = managed.NewKeyID()
 	if err := s.SaveStatus(ctx); err != nil {
 		return err
 	}
 	s.Events.Warning(s.key, nil, "KeyReplaced", "Replace", "Key "+id+" was deleted in Garage and gets new credentials")
-	return s.createKey(ctx, s.key.Status.AccessKeyID, newSecretKey())
+	return s.createKey(ctx, s.key.Status.AccessKeyID, managed.NewSecretKey())
 }
 
 // createKey imports the credentials into Garage, or reads the key that already has the ID. It leaves s.observed zero if

@@ -252,8 +252,7 @@ func (m *memberState) ensureMarkerKey(ctx context.Context, garage connect.Connec
 // prepareMarkerKey creates the key if necessary, discards its secret, and reports whether it takes more markers. Garage
 // 2.2 does not report a key's markers, so its key is never full.
 func prepareMarkerKey(ctx context.Context, garage connect.Connection, id string) (hasRoom bool, err error) {
-	const secretKeyBytes = 32
-	key, err := garage.ImportKey(ctx, id, RandomHex(secretKeyBytes), "Holdfast bucket markers (do not delete)")
+	key, err := garage.ImportKey(ctx, id, NewSecretKey(), "Holdfast bucket markers (do not delete)")
 	if err == nil || errors.Is(err, adminapi.ErrKeyExists) {
 		key, err = garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: policy.LongAgo})
 	}

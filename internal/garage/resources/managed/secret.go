@@ -17,6 +17,19 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
+// The bytes in the ID and the secret of a Garage key, before they are encoded in hexadecimal. Garage before 2.3 accepts
+// no other lengths.
+const (
+	KeyIDBytes     = 12
+	secretKeyBytes = 32
+)
+
+// NewKeyID returns a random access key ID.
+func NewKeyID() string { return "GK" + RandomHex(KeyIDBytes) }
+
+// NewSecretKey returns a random secret key.
+func NewSecretKey() string { return RandomHex(secretKeyBytes) }
+
 // RandomHex returns the given number of random bytes in hexadecimal.
 func RandomHex(bytes int) string {
 	random := make([]byte, bytes)
