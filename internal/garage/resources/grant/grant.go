@@ -14,7 +14,6 @@ import (
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -93,6 +92,12 @@ type reference struct {
 // references collects cross-namespace references.
 type references []reference
 
+func (r *references) addDeclared(from client.Object) {
+	for _, ref := range managed.DeclaredReferences(from) {
+		*r = append(*r, reference{Reference: ref, fromName: from.GetName()})
+	}
+}
+
 func (r *references) add(kind string, from client.Object, toKind string, to v1beta1.ObjectReference) {
 	if ref := managed.Reference(kind, from, toKind, to); ref.FromNamespace != ref.ToNamespace {
 		*r = append(*r, reference{Reference: ref, fromName: from.GetName()})
@@ -122,21 +127,13 @@ func listReferences(ctx context.Context, reader client.Reader) (references, erro
 	managers := map[string]v1beta1.ObjectReference{}
 	for _, bucket := range buckets.Items {
 		managers[bucket.Status.BucketID] = v1beta1.ObjectReference{Namespace: bucket.Namespace, Name: bucket.Name}
-		all.add(bucketKind, &bucket, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef)
+		all.addDeclared(&bucket)
 		all.addUnmanaged(bucketKind, &bucket, bucketKind, bucket.Spec.ClusterRef.Namespace, bucket.Spec.BucketID)
-		for _, entry := range bucket.Spec.KeyPermissions {
-			all.add(bucketKind, &bucket, keyKind, entry.KeyRef)
-		}
 	}
 
 	for _, key := range keys.Items {
-		all.add(keyKind, &key, v1beta2.KindGarageCluster, key.Spec.ClusterRef)
+		all.addDeclared(&key)
 		all.addUnmanaged(keyKind, &key, keyKind, key.Spec.ClusterRef.Namespace, key.Status.AccessKeyID)
-		for _, entry := range key.Spec.BucketPermissions {
-			if entry.BucketRef != nil {
-				all.add(keyKind, &key, bucketKind, *entry.BucketRef)
-			}
-		}
 		for _, entry := range key.Status.ManagedGrants { // covers references by ID and alias
 			all.add(keyKind, &key, bucketKind, managers[entry.BucketID])
 			all.addUnmanaged(keyKind, &key, bucketKind, key.Spec.ClusterRef.Namespace, entry.BucketID)
