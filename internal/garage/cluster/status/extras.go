@@ -27,7 +27,7 @@ func (r Report) podExtrasValid() []metav1.Condition {
 			condition(kind, metav1.ConditionTrue, v1beta2.ReasonValid, "All extra containers and volumes are valid."),
 		}
 	}
-	return previousCondition(r.Cluster.Status.Conditions, kind)
+	return previousConditions(r.Cluster.Status.Conditions, kind)
 }
 
 // problemOf returns why the extras of the named GarageNode are invalid, or "".

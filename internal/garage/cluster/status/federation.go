@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -24,7 +23,8 @@ func (r Report) fillRemotes(next *v1beta2.GarageClusterStatus, now time.Time) []
 		return nil
 	}
 	if len(r.Sites) == 0 {
-		return r.previousConditions(v1beta2.ConditionRemoteClustersHealthy, v1beta2.ConditionFederationConfigured)
+		return previousConditions(r.Cluster.Status.Conditions,
+			v1beta2.ConditionRemoteClustersHealthy, v1beta2.ConditionFederationConfigured)
 	}
 
 	var problems []string
@@ -92,7 +92,7 @@ func (r Report) publicEndpointReady() []metav1.Condition {
 	const kind = v1beta2.ConditionPublicEndpointReady
 	switch {
 	case r.Public == nil:
-		return r.previousConditions(kind)
+		return previousConditions(r.Cluster.Status.Conditions, kind)
 	case len(r.Public.Problems) > 0:
 		return []metav1.Condition{
 			condition(kind, metav1.ConditionFalse, v1beta2.ReasonAddressPending, msgfmt.Clauses(r.Public.Problems)),
@@ -103,12 +103,6 @@ func (r Report) publicEndpointReady() []metav1.Condition {
 		}
 	}
 	return nil
-}
-
-func (r Report) previousConditions(kinds ...string) []metav1.Condition {
-	return slices.DeleteFunc(slices.Clone(r.Cluster.Status.Conditions), func(c metav1.Condition) bool {
-		return !slices.Contains(kinds, c.Type)
-	})
 }
 
 // withSiteConflict replaces the StorageTopologyReady condition if two sites have written the layout concurrently.

@@ -16,7 +16,7 @@ func (r Report) poolsReady() []metav1.Condition {
 	const kind = v1beta2.ConditionNodeLocalPoolsReady
 	switch {
 	case r.Pools == nil:
-		return r.previousConditions(kind)
+		return previousConditions(r.Cluster.Status.Conditions, kind)
 	case !r.Pools.Exists:
 		return nil
 	case len(r.Pools.Waits) > 0:

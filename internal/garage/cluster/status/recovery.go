@@ -1,7 +1,8 @@
 package status
 
 import (
-	"k8s.io/apimachinery/pkg/api/meta"
+	"slices"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -22,7 +24,7 @@ func (r Report) recoveringNode() string {
 // recoveryReady builds the StorageRecoveryReady condition, which is present only while False.
 func (r Report) recoveryReady() []metav1.Condition {
 	if r.Recovery == nil {
-		return previousCondition(r.Cluster.Status.Conditions, v1beta2.ConditionStorageRecoveryReady)
+		return previousConditions(r.Cluster.Status.Conditions, v1beta2.ConditionStorageRecoveryReady)
 	}
 	if len(r.Recovery.Findings) == 0 {
 		return nil
@@ -34,7 +36,7 @@ func (r Report) recoveryReady() []metav1.Condition {
 // historyLostCondition builds the HistoryLost condition, which is present only while True.
 func (r Report) historyLostCondition() []metav1.Condition {
 	if r.HistoryLost == nil {
-		return previousCondition(r.Cluster.Status.Conditions, v1beta2.ConditionHistoryLost)
+		return previousConditions(r.Cluster.Status.Conditions, v1beta2.ConditionHistoryLost)
 	}
 	if !*r.HistoryLost {
 		return nil
@@ -84,13 +86,13 @@ func (r Report) lossOf(node observe.Node) []metav1.Condition {
 		}
 		return []metav1.Condition{condition(v1beta1.ConditionDrainPrepared, value, reason, wait.Describe(finding.Wait))}
 	}
-	return previousCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared)
+	return previousConditions(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared)
 }
 
 // fillCycle sets the cycle fields of a node's status and returns its Cycling condition, if it has one.
 func (r Report) fillCycle(next *v1beta1.GarageNodeStatus, node observe.Node) []metav1.Condition {
 	if r.Cycles == nil {
-		return previousCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionCycling)
+		return previousConditions(node.GarageNode.Status.Conditions, v1beta1.ConditionCycling)
 	}
 
 	state := r.Cycles[node.Name()]
@@ -110,9 +112,7 @@ func (r Report) fillCycle(next *v1beta1.GarageNodeStatus, node observe.Node) []m
 	}
 }
 
-func previousCondition(conditions []metav1.Condition, kind string) []metav1.Condition {
-	if previous := meta.FindStatusCondition(conditions, kind); previous != nil {
-		return []metav1.Condition{*previous}
-	}
-	return nil
+// previousConditions returns the conditions of the given types, or nil.
+func previousConditions(conditions []metav1.Condition, kinds ...string) []metav1.Condition {
+	return lists.Filter(conditions, func(c metav1.Condition) bool { return slices.Contains(kinds, c.Type) })
 }

@@ -45,7 +45,7 @@ func (r Report) whyNoMajority() (problem string) {
 
 // fillReplication sets status.replication and returns the FullyReplicated condition, if the cluster stores data.
 func (r Report) fillReplication(next *v1beta2.GarageClusterStatus) []metav1.Condition {
-	previous := previousCondition(r.Cluster.Status.Conditions, v1beta2.ConditionFullyReplicated)
+	previous := previousConditions(r.Cluster.Status.Conditions, v1beta2.ConditionFullyReplicated)
 	switch {
 	case r.Cluster.IsEdge():
 		return nil
