@@ -329,19 +329,19 @@ func (b *backup) transfer(ctx context.Context, listed task.Object, isBelowFile b
 	endRead := sync.OnceFunc(func() { b.slots.reads.Release(1) })
 	defer endRead()
 
-	object, download, err := b.client.get(ctx, b.item.Name, listed.Key)
+	object, download, err := b.client.open(ctx, b.item.Name, listed.Key)
 	if err != nil {
 		return err
 	}
 	if download == nil { // deleted since the listing
 		return nil
 	}
-	defer download.Close()
+	defer download.Body.Close()
 
-	var body io.Reader = download
+	var body io.Reader = download.Body
 	if object.Size > 0 && object.Size <= smallSize { // the source need not wait for a distant destination
 		content := make([]byte, object.Size)
-		if _, err := io.ReadFull(download, content); err != nil {
+		if _, err := io.ReadFull(download.Body, content); err != nil {
 			return failure.Wrap(task.SourceFailed, err)
 		}
 		body = bytes.NewReader(content)

@@ -117,17 +117,8 @@ func nextPage(ctx context.Context, pages *s3.ListObjectsV2Paginator) ([]task.Obj
 // if it does. Neither kind of reply has a length. If both lack one, a proxy has removed it, and the first was right.
 var encodings = []string{"identity", "gzip", "identity"}
 
-// get opens an object as it is stored, and returns its size, ETag and headers. The size is zero if the server gives
-// none. The body is nil if the object does not exist.
-func (c *Client) get(ctx context.Context, bucket, key string) (task.Object, io.ReadCloser, error) {
-	object, out, err := c.open(ctx, bucket, key)
-	if out == nil {
-		return object, nil, err
-	}
-	return object, out.Body, nil
-}
-
-// open is like get, but returns the whole reply.
+// open opens an object as it is stored, and returns its size, ETag and headers. The size is zero if the server gives
+// none. The reply is nil after an error, or if the object does not exist.
 func (c *Client) open(ctx context.Context, bucket, key string) (_ task.Object, _ *s3.GetObjectOutput, err error) {
 	var out *s3.GetObjectOutput
 	var reply recorder
@@ -149,7 +140,7 @@ func (c *Client) open(ctx context.Context, bucket, key string) (_ task.Object, _
 	return objectOf(key, out.ContentLength, reply.header), out, nil
 }
 
-// head is like get. It returns nil if the object does not exist.
+// head is like open, but reads no content. It returns nil if the object does not exist.
 func (c *Client) head(ctx context.Context, bucket, key string) (_ *task.Object, err error) {
 	var out *s3.HeadObjectOutput
 	var reply recorder
@@ -170,15 +161,12 @@ func (c *Client) head(ctx context.Context, bucket, key string) (_ *task.Object, 
 
 // digest reads an object, and returns it with its hash. It is zero if the object does not exist.
 func (c *Client) digest(ctx context.Context, bucket, key string) (task.Object, error) {
-	object, body, err := c.get(ctx, bucket, key)
-	if err != nil {
-		return object, err
+	object, reply, err := c.open(ctx, bucket, key)
+	if reply == nil {
+		return task.Object{}, err
 	}
-	if body == nil {
-		return task.Object{}, nil
-	}
-	defer body.Close()
-	digester := repository.NewDigester(body)
+	defer reply.Body.Close()
+	digester := repository.NewDigester(reply.Body)
 	_, err = io.Copy(io.Discard, digester)
 	object.Digest = digester.Digest()
 	return object, failure.Wrap(task.SourceFailed, err)
