@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/backup/retention"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // A prune writes nothing, so that it also works at a full destination. It removes an expired repeat together with all
@@ -45,8 +46,7 @@ func (p pruner) expire(ctx context.Context, catalog Catalog, pinned pins) error 
 		err = p.removeRepeats(ctx, catalog, repeats)
 	}
 
-	slices.Sort(p.result.Removed)
-	p.result.Removed = slices.Compact(p.result.Removed)
+	p.result.Removed = lists.Unique(p.result.Removed)
 	slices.SortFunc(p.result.Held, func(a, b task.Item) int {
 		return cmp.Or(strings.Compare(a.String(), b.String()), strings.Compare(a.Run, b.Run))
 	})

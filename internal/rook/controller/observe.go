@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
@@ -244,10 +245,6 @@ func diskOf(inventory disks.Inventory, slot ceph.Slot) *disks.Disk {
 }
 
 func (s *scope) cachedOSD(id int) rookapi.OSD {
-	for _, d := range s.deployments {
-		if d.Name == rookapi.DeploymentName(id) {
-			return rookapi.Describe(&d)
-		}
-	}
-	return rookapi.OSD{}
+	cached := lists.Find(s.deployments, func(d appsv1.Deployment) bool { return d.Name == rookapi.DeploymentName(id) })
+	return rookapi.Describe(cached)
 }

@@ -116,8 +116,7 @@ func (r Request) Survivors() (ids []int) {
 			ids = append(ids, pg.Acting...)
 		}
 	}
-	slices.Sort(ids)
-	return slices.DeleteFunc(slices.Compact(ids), func(id int) bool { return id == r.OSD || !r.OSDs[id].Up })
+	return slices.DeleteFunc(lists.Unique(ids), func(id int) bool { return id == r.OSD || !r.OSDs[id].Up })
 }
 
 // Absent returns the other OSDs of the OSD's pools that are down or do not answer.

@@ -87,13 +87,10 @@ func (s *syncer) rename(ctx context.Context, name string, obsolete []string) err
 // heirOf returns the GarageBucket of the same namespace that waits for the alias in from's status, or nil.
 func (s *syncer) heirOf(ctx context.Context, from *v1beta1.GarageBucket) *v1beta1.GarageBucket {
 	waiting, _ := s.ListBuckets(ctx, managed.DeclaringAlias(from.Status.GlobalAlias))
-	for i, other := range waiting {
-		if other.Namespace == from.Namespace && other.DeletionTimestamp == nil &&
-			slices.Contains(other.Status.ManagedGlobalAliases, from.Status.GlobalAlias) {
-			return &waiting[i]
-		}
-	}
-	return nil
+	return lists.Find(waiting, func(other v1beta1.GarageBucket) bool {
+		return other.Namespace == from.Namespace && other.DeletionTimestamp == nil &&
+			slices.Contains(other.Status.ManagedGlobalAliases, from.Status.GlobalAlias)
+	})
 }
 
 // passOnName gives the name that the bucket has lost to its heir. Until then it stays in the status, which reserves it.

@@ -250,8 +250,7 @@ func (p *previewer) previewCreation(ctx context.Context) error {
 
 // previewKeys names the GarageKeys that the bucket lists, and that do not exist.
 func (p *previewer) previewKeys(ctx context.Context) (steps preview.Steps) {
-	byName := func(a, b client.ObjectKey) int { return cmp.Compare(a.String(), b.String()) }
-	for _, name := range slices.SortedFunc(maps.Keys(managed.DeclaredAccess(p.bucket)), byName) {
+	for _, name := range slices.SortedFunc(maps.Keys(managed.DeclaredAccess(p.bucket)), compareNames) {
 		if err := p.Client.Get(ctx, name, &v1beta1.GarageKey{}); apierrors.IsNotFound(err) {
 			steps.Note(preview.Caution, "GarageKey "+name.String()+" does not exist, so its permissions and local "+
 				"aliases have no effect yet.")

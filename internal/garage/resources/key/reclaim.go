@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/resources/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -98,13 +99,10 @@ func (e editor) confirmHeld(ctx context.Context) error {
 
 // withIdentity returns the keys that carry the identity and whose credentials have the origin that the spec asks for.
 func withIdentity(all []adminapi.Key, identity owner.Identity, spec v1beta1.GarageKeySpec) []adminapi.Key {
-	var own []adminapi.Key
-	for _, key := range all {
-		if marked := marker.OfKey(key); marked.Identity == identity && marked.Imported == (spec.ImportKey != nil) {
-			own = append(own, key)
-		}
-	}
-	return own
+	return lists.Filter(all, func(key adminapi.Key) bool {
+		marked := marker.OfKey(key)
+		return marked.Identity == identity && marked.Imported == (spec.ImportKey != nil)
+	})
 }
 
 // withoutFormerTeams leaves out the generated keys of a former team, which may still have permissions on its buckets.
