@@ -3,7 +3,6 @@ package observe
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -37,7 +36,7 @@ type Observer struct {
 	system  System  // nil until connected to the system account
 	refused bool    // whether a server refused the login of the last query
 	queried Servers // the servers of the last query
-	// secrets maps the name of each Secret that the current query has read to its *secretRead.
+	// secrets maps the name of each Secret that the current query has read to a function that returns the result.
 	secrets sync.Map
 }
 
@@ -55,14 +54,8 @@ func (o *Observer) read(ctx context.Context, reader client.Reader) fact.Fact[Ser
 		return Read(ctx, reader, o.OwnerID, o.Cluster)
 	}
 
-	names := render.ServerNames(o.Cluster)
-	for _, server := range o.Cluster.Status.Servers {
-		if !slices.Contains(names, server.Name) {
-			names = append(names, server.Name)
-		}
-	}
-
-	return ReadNamed(ctx, o.Live, o.OwnerID, o.Cluster, names)
+	listed := lists.Map(o.Cluster.Status.Servers, func(server v1beta1.ServerStatus) string { return server.Name })
+	return ReadNamed(ctx, o.Live, o.OwnerID, o.Cluster, render.ServerNamesWith(o.Cluster, listed))
 }
 
 func (o *Observer) withPVCs(ctx context.Context, read fact.Fact[Servers]) fact.Fact[Servers] {

@@ -3,6 +3,7 @@ package render
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -82,6 +83,17 @@ func ServerNames(cluster *v1beta1.NatsCluster) []string {
 	names := make([]string, 0, cluster.Spec.Replicas)
 	for ordinal := range Size(cluster) {
 		names = append(names, ServerName(cluster.Name, ordinal))
+	}
+	return names
+}
+
+// ServerNamesWith returns ServerNames, followed by those of others that it lacks.
+func ServerNamesWith(cluster *v1beta1.NatsCluster, others []string) []string {
+	names := ServerNames(cluster)
+	for _, name := range others {
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
 	}
 	return names
 }

@@ -111,8 +111,7 @@ func CheckBudget(snap observe.Snapshot) []wait.Wait {
 	if spec := snap.Cluster.Spec.PodDisruptionBudget; !spec.IsEnabled() || spec.IsFixed() {
 		return nil
 	}
-	checks := []wait.Wait{disruption.CheckStart(snap, snap.Known().Names()...), disruption.CheckEviction(snap)}
-	return lists.Filter(checks, wait.Wait.Blocks)
+	return wait.Closed(disruption.CheckStart(snap, snap.Known().Names()...), disruption.CheckEviction(snap))
 }
 
 func whyRestricted(snap observe.Snapshot) string {
@@ -128,12 +127,7 @@ func whyRestricted(snap observe.Snapshot) string {
 // budgetMembers returns the health of every planned or running server.
 func budgetMembers(snap observe.Snapshot) []pdb.Member {
 	servers := snap.Known()
-	names := render.ServerNames(snap.Cluster)
-	for _, server := range servers.Running() {
-		if !slices.Contains(names, server.Name) {
-			names = append(names, server.Name)
-		}
-	}
+	names := render.ServerNamesWith(snap.Cluster, servers.Running().Names())
 
 	// One budget cannot both protect the only intact replica and limit the evictions of the other servers.
 	frozen := snap.Repairing() ||
@@ -189,9 +183,7 @@ func Groups(ctx context.Context, nats *observe.Observer) ([]redundancy.Group, er
 	}
 
 	view := replicaView{servers: servers.Running(), verdict: snap.Settled, damage: snap.Cluster.Status.DamagedStreams}
-	for _, server := range view.servers {
-		view.all.Servers = append(view.all.Servers, server.Name)
-	}
+	view.all.Servers = view.servers.Names()
 
 	if snap.Cluster.Spec.JetStream == nil {
 		service := view.group(view.all)
@@ -298,7 +290,7 @@ func (v replicaView) group(placed settled.PlacedGroup) redundancy.Group {
 	unavailable = append(unavailable, damaged...)
 
 	var members []redundancy.Member
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(placed.Servers))) {
+	for _, name := range lists.Unique(placed.Servers) {
 		server := v.servers.Get(name)
 		podUnavailable := server.Pod != nil && server.WithoutSidecars().WhyUnavailable() != ""
 		members = append(members, redundancy.Member{

@@ -61,7 +61,7 @@ func Decide(in Input, now metav1.Time) Plan {
 		Started:   in.Started,
 		Now:       now.Time,
 	}
-	for _, name := range in.members() {
+	for _, name := range render.ServerNamesWith(in.Cluster, in.Servers.Existing().Names()) {
 		policy.Members = append(policy.Members, in.member(name, now))
 		if in.isBusy(name) {
 			policy.Busy = append(policy.Busy, name)
@@ -83,17 +83,6 @@ func (in Input) stillJustifies(server string) bool {
 	isOn := in.Cluster.Spec.AutomaticRecovery.Enabled && in.Permitted
 	goneNodes := lists.Count(in.Servers.Names(), in.isGone)
 	return isOn && in.isGone(server) && goneNodes == 1 && !in.checkMajority(server).Blocks()
-}
-
-// members returns the servers that exist or are planned.
-func (in Input) members() []string {
-	names := render.ServerNames(in.Cluster)
-	for _, name := range in.Servers.Existing().Names() {
-		if !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // member describes a server to the policy.
