@@ -114,12 +114,7 @@ func (r *Reconciler) byPolicy(ctx context.Context, policy client.Object) []recon
 			client.ObjectKeyFromObject(policy))
 		return nil
 	}
-
-	var found []reconcile.Request
-	for _, cluster := range clusters.Items {
-		found = append(found, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&cluster)})
-	}
-	return found
+	return manager.Requests(&clusters)
 }
 
 func refersTo(cluster *v1beta1.NatsCluster, namespace string) bool {

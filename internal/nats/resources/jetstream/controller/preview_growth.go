@@ -6,11 +6,11 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/lifecycle"
@@ -40,10 +40,10 @@ func PreviewGrowth(
 			steps.Note(preview.Info, fmt.Sprintf("A %s without spec.replicas may get more replicas: %v", kind.Name, err))
 		}
 
-		_ = meta.EachListItem(list, func(item runtime.Object) error { // the function never fails
-			s := newPreviewSession(c, pool, item.(client.Object))
+		for _, object := range manager.Objects(list) {
+			s := newPreviewSession(c, pool, object)
 			if !s.mayAwaitReplicas(ctx, cluster) {
-				return nil
+				continue
 			}
 
 			description, err := s.previewGrowth(ctx, around, rooms)
@@ -51,8 +51,7 @@ func PreviewGrowth(
 				steps.Note(preview.Info, fmt.Sprintf("%s %s may get more replicas: %v", kind.Name, s.key, err))
 			}
 			steps.Note(preview.Update, description)
-			return nil
-		})
+		}
 	}
 	return steps
 }

@@ -16,7 +16,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -167,27 +166,23 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, o Options) error
 
 // dependents returns the objects whose connection is in the namespace of a changed NatsConnection or grant.
 func (r *reconciler) dependents(ctx context.Context, changed client.Object) (found []reconcile.Request) {
-	err := r.visit(ctx, r.kind, func(o client.Object) {
+	objects, err := r.list(ctx, r.kind)
+	if err != nil {
+		log.FromContext(ctx).Error(err, "Cannot list dependent resources; waiting for the next resync")
+	}
+	for _, o := range objects {
 		if connectionRef(o).NamespaceFrom(o.GetNamespace()) == changed.GetNamespace() {
 			found = append(found, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(o)})
 		}
-	})
-	if err != nil {
-		log.FromContext(ctx).Error(err, "Cannot list dependent resources; waiting for the next resync")
 	}
 	return found
 }
 
-// visit calls do with each cached object of a kind. do must not modify it.
-func (r *reconciler) visit(ctx context.Context, k managed.Kind, do func(client.Object)) error {
+// list returns the cached objects of a kind. The caller must not modify them.
+func (r *reconciler) list(ctx context.Context, k managed.Kind) ([]client.Object, error) {
 	list := k.NewList()
-	if err := r.options.Env.Client.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
-		return err
-	}
-	return meta.EachListItem(list, func(item runtime.Object) error {
-		do(item.(client.Object))
-		return nil
-	})
+	err := r.options.Env.Client.List(ctx, list, client.UnsafeDisableDeepCopy)
+	return manager.Objects(list), err
 }
 
 func connectionRef(object client.Object) natsv1beta1.ObjectReference {
@@ -310,10 +305,14 @@ func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) err
 			continue
 		}
 
-		err := p.visit(ctx, k, func(o client.Object) {
+		objects, err := p.list(ctx, k)
+		if err != nil {
+			return err
+		}
+		for _, o := range objects {
 			r := managed.View(o)
 			if r.WasReleased() {
-				return // it will not move the stream, although its status still describes it
+				continue // it will not move the stream, although its status still describes it
 			}
 
 			owner := placement.Owner{
@@ -326,9 +325,6 @@ func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) err
 			owners[identity{stream: r.Spec.ServerName(), proof: p.OwnerID.Of(k.Name, o).String()}] = owner
 			owners[identity{stream: r.Spec.ServerName(), proof: string(r.Status.Server.Created)}] = owner
 			owners[identity{stream: r.Spec.ServerName(), proof: r.Status.Server.RaftGroup}] = owner
-		})
-		if err != nil {
-			return err
 		}
 	}
 
