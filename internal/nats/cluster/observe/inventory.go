@@ -36,12 +36,7 @@ func (o *Observer) Stranded(ctx context.Context, snap Snapshot) fact.Fact[settle
 	if snap.Settled.MetaLeader == "" || len(responding) == 0 {
 		return fact.Unknown[settled.Stranded]("there is no meta leader")
 	}
-
-	stranded, err := o.takeCensus(ctx, responding)
-	if err != nil {
-		return fact.Unknown[settled.Stranded](err.Error())
-	}
-	return fact.Known(stranded)
+	return fact.Of(o.takeCensus(ctx, responding))
 }
 
 func (o *Observer) takeCensus(ctx context.Context, responding Servers) (settled.Stranded, error) {

@@ -5,12 +5,12 @@ import (
 	"maps"
 	"net"
 	"net/url"
-	"slices"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
@@ -109,7 +109,7 @@ func certificateFor(
 	}
 
 	maps.DeleteFunc(spec, func(_ string, value any) bool { return value == "" })
-	for _, host := range slices.Compact(slices.Sorted(slices.Values(hosts))) {
+	for _, host := range lists.Unique(hosts) {
 		field := "dnsNames"
 		if net.ParseIP(host) != nil {
 			field = "ipAddresses"

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -57,8 +58,7 @@ func (i *inventory) sync(ctx context.Context, rendered render.Output, into *Resu
 		i.Entries = append(i.Entries, i.Cluster.Status.Inventory...)
 	}
 
-	sorted := slices.Sorted(slices.Values(i.Entries))
-	into.Inventory = new(slices.Compact(sorted))
+	into.Inventory = new(lists.Unique(i.Entries))
 	return err
 }
 

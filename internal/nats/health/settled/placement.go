@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 )
 
@@ -73,7 +74,7 @@ func (o Observation) Placement() Placement {
 			for _, holder := range group.holders {
 				placed.Servers = append(placed.Servers, holder.name)
 			}
-			placed.Servers = slices.Compact(slices.Sorted(slices.Values(placed.Servers)))
+			placed.Servers = lists.Unique(placed.Servers)
 			placed.MembersUnknown = group.Replicas > 1 && group.claims == 0 && len(group.Members) == 0
 			p.Groups = append(p.Groups, placed)
 		case group.fromFollowers: // the members are unknown

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 )
 
@@ -107,7 +108,7 @@ func metaPeers(answers []answering) (names, offline []string) {
 
 // DistinctPeers returns each peer once, sorted. It replaces a placeholder if known has that server's name.
 func DistinctPeers(peers, known []string) []string {
-	peers = slices.Compact(slices.Sorted(slices.Values(peers)))
+	peers = lists.Unique(peers)
 	for i, peer := range peers {
 		for _, name := range known {
 			if name != peer && monitorapi.IsPeer(peer, name) {
@@ -115,8 +116,7 @@ func DistinctPeers(peers, known []string) []string {
 			}
 		}
 	}
-	slices.Sort(peers)
-	return slices.Compact(peers)
+	return lists.Unique(peers)
 }
 
 // MetaPeersExcept counts the MetaMembers other than the given servers, and how many of those are online.

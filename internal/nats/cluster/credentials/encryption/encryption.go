@@ -25,6 +25,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -136,9 +137,7 @@ func withKey(keys []string, key string) []string {
 	if key == "" {
 		return keys
 	}
-	keys = append(slices.Clone(keys), key)
-	slices.Sort(keys)
-	return slices.Compact(keys)
+	return lists.Unique(append(slices.Clone(keys), key))
 }
 
 // Record updates the fingerprints on the PVCs. It forgets an earlier key once the server has converted its data.

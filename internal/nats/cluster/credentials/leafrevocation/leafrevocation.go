@@ -34,6 +34,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -214,9 +215,7 @@ func (s Step) removeRemotes(
 	}
 
 	_, earlier := parseMark(config)
-	remotes := slices.Concat(removed, earlier)
-	slices.Sort(remotes)
-	remotes = slices.Compact(remotes)
+	remotes := lists.Unique(slices.Concat(removed, earlier))
 	err := apply.Edit(ctx, s.Applier.Client, config, func(config *corev1.ConfigMap) {
 		metav1.SetMetaDataAnnotation(&config.ObjectMeta, v1beta1.AnnotationWithdrawn,
 			now.UTC().Format(time.RFC3339)+" "+strings.Join(remotes, " "))

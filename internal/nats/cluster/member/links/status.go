@@ -220,14 +220,10 @@ func (o Observation) UnresolvedLeafStatus(remotes int, problem string) metav1.Co
 
 // serversWith counts the servers that have at least the given number of connections to hubs in the local account.
 func (o Observation) serversWith(connections int, account string) int {
-	servers := 0
-	for _, reply := range o.Leafs {
+	return lists.Count(o.Leafs, func(reply monitorapi.Leafz) bool {
 		count := lists.Count(reply.Leafs, func(leaf monitorapi.Leaf) bool { return leaf.IsSpoke && leaf.Account == account })
-		if count >= connections {
-			servers++
-		}
-	}
-	return servers
+		return count >= connections
+	})
 }
 
 // publicKeyLength is the length of an encoded public NKey.

@@ -51,10 +51,6 @@ func subjectOf(snap observe.Snapshot, d v1beta1.DamagedStream) string {
 	return d.ID + "/" + damage.Occasion(snap, d)
 }
 
-func streamOf(d v1beta1.DamagedStream) scrub.StreamID {
-	return scrub.StreamID{Account: d.Account, Name: d.Stream}
-}
-
 // examine advances the examination of the entries that need one. It concludes one reconcile after the scans have
 // ended, so that the snapshot is newer than they are.
 func (a Actor) examine(ctx context.Context, snap observe.Snapshot, r *Result) {
@@ -180,7 +176,7 @@ func newExamination(snap observe.Snapshot, entries []v1beta1.DamagedStream, now 
 	for _, d := range due(snap, entries) {
 		e.subjects = append(e.subjects, subjectOf(snap, d))
 		for _, server := range damage.Examinees(snap, d) {
-			streams[server] = append(streams[server], streamOf(d))
+			streams[server] = append(streams[server], idOf(d.GroupReference))
 		}
 	}
 	if len(streams) == 0 {
@@ -223,7 +219,7 @@ func (e *examination) conclude(snap observe.Snapshot, entries []v1beta1.DamagedS
 	for _, d := range entries {
 		remains := true
 		if isCovered(d) && damage.CanConclude(snap, d) {
-			d, remains = damage.Conclude(snap, d, e.results(streamOf(d), damage.Examinees(snap, d)))
+			d, remains = damage.Conclude(snap, d, e.results(idOf(d.GroupReference), damage.Examinees(snap, d)))
 			d.ExaminedAt = new(metav1.NewTime(last.ended.Truncate(time.Second)))
 		}
 		if remains {

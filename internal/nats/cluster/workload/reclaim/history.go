@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
@@ -70,7 +71,7 @@ func inventory(cluster *v1beta1.NatsCluster, found []client.Object) []string {
 			}
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(entries)))
+	return lists.Unique(entries)
 }
 
 // restored returns the status with the records that it has lost. inherited reports whether a StatefulSet is older than
@@ -176,8 +177,7 @@ func nextAccounts(snap observe.Snapshot, server observe.Server) []string {
 		}
 	}
 
-	slices.Sort(accounts)
-	accounts = slices.Compact(accounts)
+	accounts = lists.Unique(accounts)
 	return accounts[:min(len(accounts), maxAccounts)]
 }
 

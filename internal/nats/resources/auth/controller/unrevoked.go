@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -172,8 +172,7 @@ func (s sweep) isRemoved(ctx context.Context, key string, id refs.ID) bool {
 		return false
 	}
 
-	hasKey := func(entry v1beta1.DeletedAccount) bool { return entry.PublicKey == key }
-	if !slices.ContainsFunc(operator.Status.DeletedAccounts, hasKey) {
+	if indexOfRemoval(&operator, key) < 0 {
 		return false
 	}
 
@@ -203,8 +202,7 @@ func (s sweep) onEveryServer(
 	if !stored.Complete {
 		s.failing.Insert(id)
 	}
-	return stored.Complete && len(stored.JWTs) > 0 &&
-		!slices.ContainsFunc(stored.JWTs, func(token string) bool { return !holds(token) })
+	return stored.Complete && len(stored.JWTs) > 0 && lists.All(stored.JWTs, holds)
 }
 
 // lookup returns the servers' JWTs of an account. The result is incomplete if some servers were left behind.

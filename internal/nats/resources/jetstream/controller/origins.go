@@ -101,9 +101,6 @@ func describeDisconnected(list []v1beta1.OriginStatus) string {
 			causes = append(causes, fmt.Sprintf("%s: %s", origin.Name, cmp.Or(origin.Error, "no reply")))
 		}
 	}
-	if len(causes) == 0 {
-		return ""
-	}
 	return msgfmt.Reasons(causes)
 }
 

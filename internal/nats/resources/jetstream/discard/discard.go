@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/jetstream/jsapi"
@@ -194,8 +195,7 @@ func StreamUpdate(stream *jsapi.Info, desired config.Config, origins map[string]
 	}
 
 	effect.add(originField(stream.Config), uncopied(stream.Config, desired, origins)...)
-	slices.Sort(effect.Fields)
-	effect.Fields = slices.Compact(effect.Fields)
+	effect.Fields = lists.Unique(effect.Fields)
 	return effect
 }
 

@@ -15,6 +15,7 @@ import (
 
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/health/settled"
@@ -115,7 +116,7 @@ func (s *Snapshot) finish(verdict settled.Verdict) *Snapshot {
 	})
 
 	for _, g := range s.Groups {
-		g.Members = distinct(g.Members)
+		g.Members = lists.Unique(g.Members)
 		if len(g.Members) > 1 {
 			g.Config.ReplicatedGroups++
 		}
@@ -147,14 +148,9 @@ func (s *Snapshot) finish(verdict settled.Verdict) *Snapshot {
 	}
 
 	slices.SortFunc(s.Servers, func(a, b placement.Server) int { return cmp.Compare(a.Name, b.Name) })
-	s.Missing = distinct(s.Missing)
-	s.Unsettled = distinct(s.Unsettled)
+	s.Missing = lists.Unique(s.Missing)
+	s.Unsettled = lists.Unique(s.Unsettled)
 	return s
-}
-
-func distinct(list []string) []string {
-	slices.Sort(list)
-	return slices.Compact(list)
 }
 
 // forEach calls do for each index below n, with bounded concurrency, and returns the first error.

@@ -80,7 +80,7 @@ func (s System) CheckConfined(ctx context.Context, snapshot *Snapshot) error {
 		return err
 	}
 
-	remote := distinct(snapshot.Remote)
+	remote := lists.Unique(snapshot.Remote)
 	tags := placement.CommonTags(snapshot.Servers)
 	return forEach(ctx, len(remote), func(i int) error {
 		reply, err := client.Describe(ctx, remote[i])

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -47,24 +48,18 @@ func isActive(s v1beta1.MoverStatus) bool {
 
 // systemBalancer returns the oldest NatsSystemBalancer that has observed the server process, or nil.
 func (n neighbors) systemBalancer(serverID string) *v1beta1.NatsSystemBalancer {
-	for _, b := range n.systems.Items {
-		if slices.ContainsFunc(b.Status.Servers, func(s v1beta1.ServerLoad) bool { return s.ID == serverID }) {
-			return &b
-		}
-	}
-	return nil
+	return lists.Find(n.systems.Items, func(b v1beta1.NatsSystemBalancer) bool {
+		return slices.ContainsFunc(b.Status.Servers, func(s v1beta1.ServerLoad) bool { return s.ID == serverID })
+	})
 }
 
 // accountBalancer returns the oldest active NatsBalancer of an account in a NATS cluster, or nil. Unlike public keys,
 // account names recur in unrelated NATS clusters, so they match only within namespace.
 func (n neighbors) accountBalancer(cluster, account, namespace string) *v1beta1.NatsBalancer {
-	for _, b := range n.accounts.Items {
+	return lists.Find(n.accounts.Items, func(b v1beta1.NatsBalancer) bool {
 		sameAccount := b.Status.Account == account && (b.Namespace == namespace || nkeys.IsValidPublicAccountKey(account))
-		if sameAccount && b.Status.Cluster == cluster && isActive(b.Status.MoverStatus) {
-			return &b
-		}
-	}
-	return nil
+		return sameAccount && b.Status.Cluster == cluster && isActive(b.Status.MoverStatus)
+	})
 }
 
 // isEvacuating reports whether the server process belongs to the source of an active evacuation.
