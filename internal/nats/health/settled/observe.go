@@ -45,7 +45,7 @@ const WithJetStream = true
 // Observe queries the targets concurrently, including their Raft groups and health if jetstream is true. A target
 // that cannot be read has an unknown Answer.
 func Observe(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Observation {
-	observed, release := newReader(api, jetstream).withHealth().observeLeased(ctx, targets)
+	observed, release := newReader(api, jetstream).observeLeased(ctx, targets)
 	release()
 	return observed
 }
@@ -67,12 +67,8 @@ type reader struct {
 }
 
 func newReader(api MonitorAPI, jetstream bool) reader {
-	return reader{api: api, jetstream: jetstream, page: accountsPerPage}
-}
-
-func (r reader) withHealth() reader {
-	r.health, _ = r.api.(HealthAPI)
-	return r
+	health, _ := api.(HealthAPI)
+	return reader{api: api, jetstream: jetstream, page: accountsPerPage, health: health}
 }
 
 func (r reader) observe(ctx context.Context, targets []Target) Observation {
@@ -326,7 +322,7 @@ const (
 func Check(
 	ctx context.Context, api MonitorAPI, targets []Target, jetstream bool, tolerated ...v1beta1.ToleratedDifference,
 ) Verdict {
-	r := newReader(api, jetstream).withHealth()
+	r := newReader(api, jetstream)
 	r.silent = map[string]Server{}
 	tolerances := replicas.Tolerances(tolerated)
 	return poll(ctx, func() (Observation, func()) {

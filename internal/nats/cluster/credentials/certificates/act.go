@@ -10,7 +10,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -170,7 +169,7 @@ func act(
 	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, in Input,
 	action Action, now time.Time,
 ) error {
-	name, data, err := in.data(rand.Reader, action, now)
+	name, data, err := in.data(action, now)
 	if err != nil {
 		return fmt.Errorf("%s for the routes of %s: %w", action.Kind, cluster.Name, err)
 	}
@@ -206,25 +205,25 @@ var actionNotes = map[ActionKind]string{
 }
 
 // data returns the name and new content of the Secret that the action writes.
-func (in Input) data(random io.Reader, action Action, now time.Time) (name string, data map[string][]byte, err error) {
+func (in Input) data(action Action, now time.Time) (name string, data map[string][]byte, err error) {
 	caSecret, _ := in.SelfSigned.CA.Secret.Get()
 	ca := authorityOf(caSecret)
 	switch action.Kind {
 	case CreateCA:
-		key, err := ecdsa.GenerateKey(elliptic.P256(), random)
+		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		if err != nil {
 			return "", nil, err
 		}
-		data, err = in.signCA(random, key, nil, now)
+		data, err = in.signCA(key, nil, now)
 		return in.SelfSigned.CA.Name, data, err
 	case RenewCA:
-		data, err = in.signCA(random, ca.key, in.subjectOf(ca), now)
+		data, err = in.signCA(ca.key, in.subjectOf(ca), now)
 		return in.SelfSigned.CA.Name, data, err
 	case Trust, Distrust:
 		tlsSecret, _ := in.SelfSigned.TLS.Secret.Get()
 		data = files(tlsSecret, nil)
 	case Issue:
-		data, err = in.signLeaf(random, ca, now)
+		data, err = in.signLeaf(ca, now)
 		if err != nil {
 			return "", nil, err
 		}
@@ -253,9 +252,7 @@ func (in Input) subjectOf(ca authority) []byte {
 }
 
 // signCA self-signs a CA certificate for key. subject is DER-encoded; nil selects the default subject.
-func (in Input) signCA(
-	random io.Reader, key *ecdsa.PrivateKey, subject []byte, now time.Time,
-) (map[string][]byte, error) {
+func (in Input) signCA(key *ecdsa.PrivateKey, subject []byte, now time.Time) (map[string][]byte, error) {
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: in.Cluster + " route CA"},
 		RawSubject:            subject,
@@ -266,11 +263,11 @@ func (in Input) signCA(
 		MaxPathLenZero:        true,
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 	}
-	return sign(random, template, template, key, key)
+	return sign(template, template, key, key)
 }
 
-func (in Input) signLeaf(random io.Reader, ca authority, now time.Time) (map[string][]byte, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), random)
+func (in Input) signLeaf(ca authority, now time.Time) (map[string][]byte, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
 	}
@@ -283,12 +280,12 @@ func (in Input) signLeaf(random io.Reader, ca authority, now time.Time) (map[str
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
-	return sign(random, template, ca.certificate, key, ca.key)
+	return sign(template, ca.certificate, key, ca.key)
 }
 
 // sign returns the certificate and key as Secret data. x509.CreateCertificate picks a random serial number.
-func sign(random io.Reader, template, parent *x509.Certificate, key, by *ecdsa.PrivateKey) (map[string][]byte, error) {
-	certificate, err := x509.CreateCertificate(random, template, parent, key.Public(), by)
+func sign(template, parent *x509.Certificate, key, by *ecdsa.PrivateKey) (map[string][]byte, error) {
+	certificate, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), by)
 	if err != nil {
 		return nil, err
 	}

@@ -78,7 +78,7 @@ func (r rotation) controller() (map[string][]byte, wait.Wait) {
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 
-	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)  // rand.Reader does not fail
-	data, _ := sign(rand.Reader, template, template, key, key) // the template is valid
+	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader) // rand.Reader does not fail
+	data, _ := sign(template, template, key, key)             // the template is valid
 	return data, wait.Wait{}
 }

@@ -2,7 +2,6 @@ package certificates
 
 import (
 	"bytes"
-	"crypto/rand"
 	"slices"
 	"strings"
 	"testing"
@@ -86,7 +85,7 @@ func TestSelfSignedCertificate(t *testing.T) {
 			given: func(l *lab) {
 				in := l.input()
 				in.RouteDomain = "other-headless.messaging.svc"
-				_, l.tls.Data, _ = in.data(rand.Reader, Action{Kind: Issue}, l.now)
+				_, l.tls.Data, _ = in.data(Action{Kind: Issue}, l.now)
 			},
 			want: kinds(Issue), roots: 1,
 		},
@@ -419,7 +418,7 @@ func TestReferencedCertificate(t *testing.T) {
 			given: func(l *lab) fact.Fact[*corev1.Secret] {
 				in := l.input()
 				in.RouteDomain = "other-headless.messaging.svc"
-				_, data, _ := in.data(rand.Reader, Action{Kind: Issue}, l.now)
+				_, data, _ := in.data(Action{Kind: Issue}, l.now)
 				return fact.Known(secret("mine", data))
 			},
 			routes: "is not valid for demo-0-0.demo-headless.messaging.svc",

@@ -1,7 +1,6 @@
 package certificates
 
 import (
-	"crypto/rand"
 	"fmt"
 	"time"
 
@@ -120,7 +119,7 @@ func (l *lab) step() Plan {
 		return plan
 	}
 
-	name, data, err := in.data(rand.Reader, *plan.Action, l.now)
+	name, data, err := in.data(*plan.Action, l.now)
 	if err != nil {
 		l.Fatalf("%s: err = %v, want nil", plan.Action.Kind, err)
 	}

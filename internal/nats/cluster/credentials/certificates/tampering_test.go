@@ -85,7 +85,7 @@ func TestServerOnlyCAConverges(t *testing.T) {
 		NotAfter: l.now.AddDate(9, 0, 0), IsCA: true, BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageCertSign, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
-	data, err := sign(rand.Reader, template, template, key, key)
+	data, err := sign(template, template, key, key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +139,7 @@ func TestUserCAKeepsSubjectOnRenewal(t *testing.T) {
 		Subject: pkix.Name{CommonName: "corporate"}, NotBefore: l.now.Add(-time.Hour),
 		NotAfter: l.now.AddDate(2, 0, 0), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
-	data, err := sign(rand.Reader, template, template, key, key)
+	data, err := sign(template, template, key, key)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -68,7 +68,6 @@ func update(
 	before := holder.DeepCopyObject().(client.Object)
 	adopt := adoptionRequested(cluster, holder)
 	history := nextHistory(snap, server)
-	history.PodDefaults = server.History().PodDefaults
 	if history.Version != "" && server.StatefulSet != nil {
 		history.PodDefaults = server.StatefulSet.Spec.Template.Annotations[podspec.AnnotationRuntime]
 	}
