@@ -142,12 +142,15 @@ func TestLostDiskIsResynced(t *testing.T) {
 	l.untilSteady("demo")
 
 	l.kubelet.EmptyClaim("data-demo-1-0")
+	l.kubelet.MarkUnschedulable("demo-1-0") // or the server can return between two reconciles
 	l.Expect(l.Client.Delete(t.Context(), &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "demo-1-0"},
 	})).To(gomega.Succeed())
 	l.Eventually(func() metav1.ConditionStatus {
 		return condition(l.cluster("demo"), v1beta1.ConditionSettled).Status
 	}).ShouldNot(gomega.Equal(metav1.ConditionTrue))
+
+	l.kubelet.MarkSchedulable("demo-1-0")
 	l.untilSteady("demo")
 	expectStoredMessages(t, l.clientURL("demo-1"))
 }
