@@ -258,7 +258,8 @@ func (all byName) sharedParts(importer v1beta1.AccountName, old, from v1beta1.St
 	var parts []v1beta1.StaticImport
 	for _, export := range all[from.Account].Exports {
 		part := from
-		if part.Subject, overlaps = wildcard.Intersect(shared, export.Subject); !overlaps {
+		part.Subject, overlaps = wildcard.Intersect(shared, export.Subject)
+		if !overlaps {
 			continue
 		}
 		name := wildcard.Rename(old.Subject, old.LocalSubject, part.Subject)

@@ -37,7 +37,8 @@ type Exporters struct {
 // Imports are the imports that an account is allowed.
 type Imports struct {
 	Allowed jwt.Imports
-	// Omitted is a problem that lists the imports that are not applied, or nil. Denied is true if one of them lacks a grant.
+	// Omitted is a problem that lists the imports that are not applied, or nil. Denied is true if one of them lacks a
+	// grant.
 	Omitted error
 	Denied  bool
 	// Retiring is true if a retiring key signed one of the activation tokens.

@@ -68,7 +68,7 @@ func importParts(imported *jwt.Import, allowed jwt.Imports) (parts jwt.Imports) 
 		isContinued := next.Name == imported.Name || local == wildcard.Rename(next.Subject, next.LocalSubject, subject)
 		if next.Subject == imported.Subject {
 			parts = slices.Insert(parts, 0, &part)
-		} else if isContinued && part.To == "" {
+		} else if isContinued && part.GetTo() == "" {
 			parts.Add(&part)
 		}
 	}
