@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -315,10 +314,22 @@ var errNoSecret = errors.New("does not exist")
 
 // secret reads a Secret from the API server, once for all the connections of a query. Errors never include its data.
 func (o *Observer) secret(ctx context.Context, name string) (*corev1.Secret, error) {
-	load := sync.OnceValues(func() (*corev1.Secret, error) { return o.readSecret(ctx, name) })
-	stored, _ := o.secrets.LoadOrStore(name, load)
-	read := stored.(func() (*corev1.Secret, error))
-	return read()
+	entry, started := o.secrets.LoadOrStore(name, &secretRead{done: make(chan struct{}), err: context.Canceled})
+	read := entry.(*secretRead)
+	if started {
+		<-read.done
+	} else {
+		defer close(read.done)
+		read.secret, read.err = o.readSecret(ctx, name)
+	}
+	return read.secret, read.err
+}
+
+// A secretRead has the result of one read once done is closed.
+type secretRead struct {
+	done   chan struct{}
+	secret *corev1.Secret
+	err    error
 }
 
 func (o *Observer) readSecret(ctx context.Context, name string) (*corev1.Secret, error) {
