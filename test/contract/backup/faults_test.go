@@ -277,8 +277,11 @@ func TestPruneSurvivesACrashAtEachWrite(t *testing.T) {
 		left := s.runs(t)
 		expectEqual(t, "the newest run", left[len(left)-1], runName(3))
 
-		for run := 4 - len(left); run <= 3; run++ { // whatever looks complete is complete
-			expectSuccess(t, s.task(task.Verify, run))
+		// Whatever looks complete is complete. The records are removed in parallel, so either expired run can be left.
+		for _, name := range left {
+			verify := s.task(task.Verify, 0)
+			verify.Run = name
+			expectSuccess(t, verify)
 		}
 		expectSuccess(t, s.keepLast(1))
 
