@@ -36,7 +36,7 @@ type Observer struct {
 	system  System  // nil until connected to the system account
 	refused bool    // whether a server refused the login of the last query
 	queried Servers // the servers of the last query
-	// secrets maps the name of each Secret that the current query has read to a function that returns the result.
+	// secrets maps the name of each Secret that the current query has read to its *secretRead.
 	secrets sync.Map
 }
 
