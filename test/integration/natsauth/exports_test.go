@@ -110,3 +110,51 @@ func TestRefusedEditsKeepWhatBothSpecsShare(t *testing.T) {
 	l.awaitReply(importer, "orders.eu.new", "no responders")
 	l.awaitReply(importer, "orders.us.new", "served")
 }
+
+func TestRefusedEditAdmitsNoImporter(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	export := func(name, subject, importers string) string {
+		return fmt.Sprintf("{name: %s, type: Service, subject: %q, access: Private, importers: [%s]}",
+			name, subject, importers)
+	}
+	const member, guest = "{kind: NatsAccount, name: member}", "{kind: NatsAccount, name: guest}"
+	orders, news := export("orders", "orders.>", member), export("news", "news.>", guest)
+	running := "exports: [" + orders + ", " + news + "], mappings: null"
+
+	l := runningLab(t, 1, 1)
+	l.addAccount("exporter", "exports: ["+orders+", "+news+"]")
+	service := l.connect(0, l.addUser("exporter", "exporter"))
+	l.serve(service, "orders.>")
+	l.serve(service, "news.>")
+	l.addAccount("guest", "imports: [{export: news, "+l.accountRef("exporter")+"}]")
+	outsider := l.connect(0, l.addUser("guest", "guest"))
+	l.awaitReply(outsider, "news.today", "served")
+
+	expectNoOrders := func() {
+		l.awaitReady(accountKind, "exporter", v1beta1.ReasonInvalidJWT)
+		l.awaitReady(accountKind, "guest", v1beta1.ReasonImportsUnresolved)
+		l.Expect(l.account("guest").Imports).NotTo(gomega.ContainElement(
+			gomega.HaveField("Subject", gomega.HavePrefix("orders."))))
+		l.awaitReply(outsider, "orders.eu.new", "no responders")
+	}
+
+	t.Log("The guest's export moves into one that is not open to it.")
+	l.edit(accountKind, "exporter", "exports: ["+orders+", "+export("news", "orders.eu.>", guest)+"], "+refusedEdit)
+	expectNoOrders()
+	l.edit(accountKind, "exporter", running)
+	l.awaitReply(outsider, "news.today", "served")
+
+	t.Log("The guest is added to the importers.")
+	shared := export("orders", "orders.>", member+", "+guest)
+	l.edit(accountKind, "exporter", "exports: ["+shared+", "+news+"], "+refusedEdit)
+	l.edit(accountKind, "guest", "imports: [{export: orders, "+l.accountRef("exporter")+"}]")
+	expectNoOrders()
+
+	t.Log("An account that both specs list can start to import.")
+	l.addAccount("member", "imports: [{export: orders, "+l.accountRef("exporter")+"}]")
+	l.awaitReply(l.connect(0, l.addUser("member", "member")), "orders.eu.new", "served")
+
+	l.edit(accountKind, "exporter", "mappings: null")
+	l.awaitReply(outsider, "orders.eu.new", "served")
+}

@@ -363,6 +363,25 @@ type NatsAccountStatus struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
 	Imports []ImportStatus `json:"imports,omitempty"`
+	// privateExports lists the private exports of the last spec that was signed.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1000
+	PrivateExports []PrivateExportStatus `json:"privateExports,omitempty"`
+}
+
+// PrivateExportStatus describes who can import a private export.
+type PrivateExportStatus struct {
+	// name is the name of the export.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=128
+	Name string `json:"name,omitempty"`
+	// importers lists the accounts that can get an activation token.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	Importers []AccountReference `json:"importers,omitempty"`
 }
 
 // ImportStatus describes a resolved import.

@@ -1223,6 +1223,55 @@ spec:
                     minLength: 1
                     type: string
                 type: object
+              privateExports:
+                description: privateExports lists the private exports of the last
+                  spec that was signed.
+                items:
+                  description: PrivateExportStatus describes who can import a private
+                    export.
+                  properties:
+                    importers:
+                      description: importers lists the accounts that can get an activation
+                        token.
+                      items:
+                        description: AccountReference names a NatsAccount or a NatsSystemAccount.
+                        properties:
+                          kind:
+                            description: kind is NatsAccount or NatsSystemAccount.
+                            enum:
+                            - NatsAccount
+                            - NatsSystemAccount
+                            type: string
+                          name:
+                            description: name is the object's name.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          namespace:
+                            description: |-
+                              namespace is the object's namespace. Defaults to the namespace of the referring object. Any other namespace must
+                              allow the reference with a NatsReferenceGrant.
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                        required:
+                        - kind
+                        - name
+                        type: object
+                      maxItems: 256
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    name:
+                      description: name is the name of the export.
+                      maxLength: 128
+                      minLength: 1
+                      type: string
+                  required:
+                  - name
+                  type: object
+                maxItems: 1000
+                type: array
+                x-kubernetes-list-type: atomic
               publicKey:
                 description: publicKey is the account's identity.
                 maxLength: 56

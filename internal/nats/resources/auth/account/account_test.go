@@ -578,3 +578,21 @@ func TestFailedReadNeitherEndsNorAddsAnImportByKey(t *testing.T) {
 		t.Errorf("got %d imports from managed accounts", len(got.Allowed))
 	}
 }
+
+func TestMistypedImportByKeyKeepsThePreviousOne(t *testing.T) {
+	s := newState(t, "importer")
+	s.Spec.Imports = []v1beta1.Import{
+		{PublicKey: newKey(nkeys.PrefixByteAccount).Public, Type: "Stream", Subject: "geo.>", LocalSubject: "map.>"},
+	}
+	exporters := Exporters{IsManaged: func(string) (bool, error) { return false, nil }}
+	s.Current.Imports = s.ResolveImports(exporters).Allowed
+
+	s.Spec.Imports[0].LocalSubject = "map. >"
+	got := s.ResolveImports(exporters)
+	if len(got.Allowed) != 1 || got.Allowed[0].LocalSubject != "map.>" {
+		t.Errorf("got.Allowed = %+v, want the previous import", got.Allowed)
+	}
+	if got.Omitted == nil {
+		t.Error("got.Omitted = nil, want an error")
+	}
+}

@@ -130,17 +130,22 @@ func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporte
 	invalid := claims.ValidateImport(s.Status.PublicKey, imported)
 	isPrivate := export.Access == v1beta1.AccessPrivate
 	wasPrivate := previous.Token != ""
+	isAdmitted := true
 
 	// The exporter's JWT lags behind its spec while an edit waits or is refused.
-	if invalid != nil || imported.Subject != previous.Subject || (wasPrivate && !isPrivate) {
-		signed := claims.SignedExports(exporter.JWT)
+	if invalid != nil || imported.Subject != previous.Subject || wasPrivate != isPrivate {
+		signed := s.signedExports(exporter)
 		imported = claims.WorkingImport(imported, &previous, signed)
 		running := claims.ExportFor(imported, signed)
 		hadToken := wasPrivate && wildcard.Covers(previous.Subject, imported.Subject)
 		isPrivate = isPrivate || (hadToken && running != nil && running.TokenReq)
+		isAdmitted = hadToken || running != nil || exporter.JWT == ""
 	}
 
 	if isPrivate && from.Signers != nil {
+		if !isAdmitted {
+			return cmp.Or(invalid, errors.New("the export waits until the spec of its account is signed"))
+		}
 		signers, unread := from.Signers(exporter)
 		signer := activationSigner(exporter, signers, previous.Token)
 		imported.Token = previous.Token
@@ -165,6 +170,35 @@ func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporte
 	return invalid
 }
 
+// signedExports returns the exports in another account's JWT that its last signed spec has opened to this account.
+func (s *State) signedExports(exporter refs.Account) jwt.Exports {
+	return slices.DeleteFunc(claims.SignedExports(exporter.JWT), func(signed *jwt.Export) bool {
+		return slices.ContainsFunc(exporter.PrivateExports, func(export v1beta1.PrivateExportStatus) bool {
+			return export.Name == signed.Name && !s.isAmong(export.Importers, exporter)
+		})
+	})
+}
+
+func (s *State) isAmong(importers []v1beta1.AccountReference, exporter refs.Account) bool {
+	return slices.ContainsFunc(importers, func(ref v1beta1.AccountReference) bool {
+		return refs.AccountTarget(exporter.Object, ref) == s.ID()
+	})
+}
+
+// RecordPrivateExports stores the importers of a spec that has been signed. The JWT does not name them.
+func (s *State) RecordPrivateExports() {
+	s.PrivateExports = nil
+	for _, export := range s.Spec.Exports {
+		if export.Access == v1beta1.AccessPrivate {
+			signed := v1beta1.PrivateExportStatus{Name: export.Name, Importers: export.Importers}
+			s.PrivateExports = append(s.PrivateExports, signed)
+		}
+	}
+	if o, ok := s.Object.(*v1beta1.NatsAccount); ok {
+		o.Status.PrivateExports = s.PrivateExports
+	}
+}
+
 func (s *State) previousImport(name string) jwt.Import {
 	for _, imported := range ptr.Deref(s.Current, jwt.AccountClaims{}).Imports {
 		if imported.Name == name {
@@ -182,7 +216,6 @@ func (s *State) findExport(exporter refs.Account, name string) (v1beta1.Export, 
 		exports = claims.MonitoringExportsFor(s.Status.PublicKey)
 	}
 
-	isSelf := func(ref v1beta1.AccountReference) bool { return refs.AccountTarget(exporter.Object, ref) == s.ID() }
 	i := slices.IndexFunc(exports, func(export v1beta1.Export) bool { return export.Name == name })
 
 	switch {
@@ -194,7 +227,7 @@ func (s *State) findExport(exporter refs.Account, name string) (v1beta1.Export, 
 		return none, errors.New("the system account does not set spec.monitoringExports to true")
 	case i < 0:
 		return none, errors.New("the account has no export with that name")
-	case exports[i].Access == v1beta1.AccessPrivate && !slices.ContainsFunc(exports[i].Importers, isSelf):
+	case exports[i].Access == v1beta1.AccessPrivate && !s.isAmong(exports[i].Importers, exporter):
 		return none, errors.New("the export is private and does not list this account in importers")
 	}
 	return exports[i], nil

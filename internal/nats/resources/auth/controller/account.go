@@ -233,6 +233,9 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 		return err
 	}
 
+	if invalid == nil {
+		a.RecordPrivateExports()
+	}
 	a.recordCallout(wanted.Authorization)
 	setCalloutEncrypted(a.Session, wanted.Authorization)
 	if err := cmp.Or(retained, invalid, imports.Omitted, unresolved); err != nil {

@@ -59,7 +59,7 @@ func accountSummary(object client.Object) any {
 		exports = claims.SignedExports(view.JWT)
 	}
 	return []any{
-		object.GetGeneration(), exports, view.Status.PublicKey, view.Status.SigningKeys,
+		object.GetGeneration(), exports, view.PrivateExports, view.Status.PublicKey, view.Status.SigningKeys,
 		view.LacksSystemConnection(), rotating && view.Is(v1beta1.ConditionDistributed),
 		revocation.List(view.Status.Revocations)[jwt.All],
 		view.IsDisplaced(), view.Is(v1beta1.ConditionRevocationsUnrecovered),

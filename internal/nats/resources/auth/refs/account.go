@@ -24,6 +24,8 @@ type Account struct {
 	Status *v1beta1.AccountStatus
 	// JWT is empty if the account is not signed. A system account gets it from In.
 	JWT string
+	// PrivateExports is the status field of a NatsAccount.
+	PrivateExports []v1beta1.PrivateExportStatus
 }
 
 // View returns the view of an account.
@@ -33,7 +35,9 @@ func View(object client.Object) Account {
 		return Account{Object: o, IsSystem: true, Spec: spec, Status: &o.Status.AccountStatus}
 	}
 	o, _ := object.(*v1beta1.NatsAccount)
-	return Account{Object: o, Spec: o.Spec, Status: &o.Status.AccountStatus, JWT: o.Status.JWT}
+	return Account{
+		Object: o, Spec: o.Spec, Status: &o.Status.AccountStatus, JWT: o.Status.JWT, PrivateExports: o.Status.PrivateExports,
+	}
 }
 
 // EmptyAccount returns a new object of an account kind.
