@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // A Stream is the target of a restore. The zero value is one that does not exist.
@@ -110,8 +111,7 @@ func OtherHeaders(a, b task.Object) (names []string) {
 			}
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return lists.Unique(names)
 }
 
 // Lists reports whether the conflicts include another. An expiry is a new conflict once less than half of the messages

@@ -105,15 +105,8 @@ func checkIdle(plan *takeover.Plan, resource *object) {
 }
 
 func checkReady(plan *takeover.Plan, cluster *object) {
-	type withStatus struct {
-		Status struct {
-			Conditions []metav1.Condition `json:"conditions"`
-			Observed   int64              `json:"observedGeneration"`
-		} `json:"status"`
-	}
-
-	status := kube.Typed[withStatus](cluster).Status
-	if status.Observed > 0 && status.Observed < cluster.GetGeneration() { // as after a rollback
+	status := kube.StatusOf(*cluster)
+	if status.ObservedGeneration > 0 && status.ObservedGeneration < cluster.GetGeneration() { // as after a rollback
 		plan.Block("The status of %s is older than its spec. Wait until garage-operator has finished", describe(cluster))
 	}
 

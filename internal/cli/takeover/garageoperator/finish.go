@@ -216,7 +216,7 @@ func (s *Source) awaitResources(ctx context.Context) error {
 
 // readyOf returns the Ready condition of a resource, or the zero value.
 func readyOf(resource *object) metav1.Condition {
-	conditions := kube.Typed[withConditions](resource).Status.Conditions
+	conditions := kube.StatusOf(*resource).Conditions
 	return ptr.Deref(meta.FindStatusCondition(conditions, v1beta1.ConditionReady), metav1.Condition{})
 }
 

@@ -73,7 +73,7 @@ func (s *Source) checkKeyNames(plan *takeover.Plan) {
 // back. It also names the tenants' keys, which lose the permissions that no grant allows.
 func (s *Source) checkBucketScopes(plan *takeover.Plan) {
 	for _, bucket := range s.objects.of(v1beta1.KindGarageBucket) {
-		isDenied := slices.ContainsFunc(kube.Typed[withConditions](bucket).Status.Conditions, func(c metav1.Condition) bool {
+		isDenied := slices.ContainsFunc(kube.StatusOf(*bucket).Conditions, func(c metav1.Condition) bool {
 			return c.Reason == "BucketScopeDenied"
 		})
 		if isDenied {
@@ -92,10 +92,4 @@ func (s *Source) checkBucketScopes(plan *takeover.Plan) {
 				"you set that after the takeover, only those in its spec return", describe(saved))
 		}
 	}
-}
-
-type withConditions struct {
-	Status struct {
-		Conditions []metav1.Condition `json:"conditions"`
-	} `json:"status"`
 }

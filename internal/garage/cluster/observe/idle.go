@@ -81,7 +81,7 @@ func (b *Baseline) confirm(ctx context.Context, connect ConnectFunc, nodes Nodes
 		return nil, false
 	}
 	layout, err := api.GetClusterLayout(ctx)
-	if err != nil || hasStagedChanges(layout) {
+	if err != nil || !layout.StagedChange().IsEmpty() {
 		return nil, false
 	}
 
@@ -160,16 +160,12 @@ func baselineOf(processes Processes) map[string]baselineMember {
 func isSettled(p Process) bool {
 	version := p.Status.LayoutVersion
 	hasOneVersion := p.Layout.Version == version && p.History.CurrentVersion == version && p.History.MinAck == version
-	isLayoutFinal := version > 0 && hasOneVersion && p.History.Settled() && !hasStagedChanges(p.Layout)
+	isLayoutFinal := version > 0 && hasOneVersion && p.History.Settled() && p.Layout.StagedChange().IsEmpty()
 
 	up := lists.Count(p.Status.Nodes, func(node adminapi.NodeStatus) bool { return node.Up })
 	countsAgree := p.Health.ConnectedNodes == uint64(up) && p.Health.KnownNodes == uint64(len(p.Status.Nodes))
 	isHealthy := p.Health.Status == adminapi.Healthy && p.RolesUp() == len(p.Layout.Roles)
 	return isLayoutFinal && countsAgree && isHealthy
-}
-
-func hasStagedChanges(layout adminapi.Layout) bool {
-	return !layout.StagedChange().IsEmpty()
 }
 
 // viewOf returns a digest of the parts of a status that stay the same in an idle cluster. The addresses reveal a member

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/natsconf"
@@ -38,8 +39,7 @@ func (l leaves) next(f file, servers observe.Servers) leaves {
 
 	for _, server := range servers {
 		if stale := slices.Concat(l.Stale[server.Name], changed); len(stale) > 0 && server.Pod != nil {
-			slices.Sort(stale)
-			next.Stale[server.Name] = slices.Compact(stale)
+			next.Stale[server.Name] = lists.Unique(stale)
 		}
 	}
 	return next

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -131,8 +132,7 @@ func (s *Slot) ids() []string {
 	if s.Member != nil {
 		ids = append(ids, s.Member.ID)
 	}
-	slices.Sort(ids)
-	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return id == "" })
+	return slices.DeleteFunc(lists.Unique(ids), func(id string) bool { return id == "" })
 }
 
 // A placement is a Slot together with its Pool.
