@@ -45,7 +45,7 @@ func (c *Catalog) SeesStreams(ctx context.Context, namespace string) bool {
 
 // ConnectionKey returns the name of the NatsConnection in a resource's connectionRef.
 func ConnectionKey(r managed.Resource) client.ObjectKey {
-	return client.ObjectKey{Namespace: r.ConnectionRef.NamespaceFrom(r.Object.GetNamespace()), Name: r.ConnectionRef.Name}
+	return r.ConnectionRef.KeyFrom(r.Object.GetNamespace())
 }
 
 // Resolve follows a consumer's streamRef, if it has one. It returns the name of the resource's NatsConnection, and the
@@ -59,7 +59,7 @@ func Resolve(
 	}
 
 	stream := &natsjetstream.NatsStream{}
-	name := client.ObjectKey{Namespace: r.StreamRef.NamespaceFrom(r.Object.GetNamespace()), Name: r.StreamRef.Name}
+	name := r.StreamRef.KeyFrom(r.Object.GetNamespace())
 	if err := reader.Get(ctx, name, stream); err != nil {
 		return connection, "", err
 	}
@@ -92,8 +92,7 @@ func (c *Catalog) OperatorOf(ctx context.Context, cluster *natscluster.NatsClust
 	if trust == nil {
 		return client.ObjectKey{}
 	}
-	operator := trust.Spec.OperatorRef
-	return client.ObjectKey{Namespace: operator.NamespaceFrom(trust.Namespace), Name: operator.Name}
+	return trust.Spec.OperatorRef.KeyFrom(trust.Namespace)
 }
 
 // JetStream returns the JetStream API that a NatsConnection leads to.

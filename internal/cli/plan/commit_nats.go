@@ -45,8 +45,7 @@ func (c commit) CreatesAccount(ctx context.Context, key client.ObjectKey) bool {
 			continue
 		}
 
-		ref := user.Spec.AccountRef
-		account := client.ObjectKey{Namespace: ref.NamespaceFrom(user.Namespace), Name: ref.Name}
+		account := user.Spec.AccountRef.KeyFrom(user.Namespace)
 		planned := &natsauth.NatsAccount{}
 		isNew := c.creates(ctx, account, planned)
 		adoptsAccount := planned.Spec.Keys != nil || planned.Spec.PublicKey != ""

@@ -154,7 +154,7 @@ func (p Planner) previewedReferences(ctx context.Context, object client.Object) 
 		view := managed.View(object)
 		stream := &natsjetstream.NatsStream{}
 		connection := view.ConnectionRef
-		key := client.ObjectKey{Namespace: view.StreamRef.NamespaceFrom(object.Namespace), Name: view.StreamRef.Name}
+		key := view.StreamRef.KeyFrom(object.Namespace)
 		if connection.Name == "" && p.Session.Get(ctx, key, stream) == nil { // it uses the connection of its stream
 			connection = stream.Spec.ConnectionRef
 			connection.Namespace = connection.NamespaceFrom(stream.Namespace)

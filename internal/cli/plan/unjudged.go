@@ -89,7 +89,7 @@ func (p Planner) judges(stored, edited client.Object, field string) bool {
 func (p Planner) hasClusterThatUses(trust client.Object) bool {
 	return slices.ContainsFunc(allPlanned[natscluster.NatsCluster](p.commit), func(cluster natscluster.NatsCluster) bool {
 		return slices.ContainsFunc(referencesOfCluster(&cluster), func(r reference) bool {
-			key := client.ObjectKey{Namespace: r.NamespaceFrom(cluster.Namespace), Name: r.Name}
+			key := r.KeyFrom(cluster.Namespace)
 			return key == client.ObjectKeyFromObject(trust) && reflect.TypeOf(r.target) == reflect.TypeOf(trust)
 		})
 	})

@@ -103,10 +103,6 @@ func (r Releaser) resolve(ctx context.Context, object client.Object) (Target, er
 	return Target{Connection: connection, Path: path, resources: []client.Object{object}}, nil
 }
 
-func keyOf(ref natsv1beta1.ObjectReference, from client.Object) client.ObjectKey {
-	return client.ObjectKey{Namespace: ref.NamespaceFrom(from.GetNamespace()), Name: ref.Name}
-}
-
 // Cancel lets resources manage the object again.
 func (r Releaser) Cancel(ctx context.Context, target Target) error {
 	connection := &natsv1beta1.NatsConnection{}
@@ -336,7 +332,7 @@ func (r Releaser) printDependents(ctx context.Context, stream *v1beta1.NatsStrea
 
 	var names []string
 	for _, consumer := range consumers.Items {
-		if keyOf(consumer.Spec.StreamRef, &consumer) == client.ObjectKeyFromObject(stream) {
+		if consumer.Spec.StreamRef.KeyFrom(consumer.Namespace) == client.ObjectKeyFromObject(stream) {
 			names = append(names, client.ObjectKeyFromObject(&consumer).String())
 		}
 	}

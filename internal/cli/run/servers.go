@@ -81,7 +81,7 @@ func signedAccount(ctx context.Context, all *catalog.Catalog, user *natsauth.Nat
 		}
 	}
 
-	trusted := client.ObjectKey{Namespace: operator.NamespaceFrom(namespace), Name: operator.Name}
+	trusted := operator.KeyFrom(namespace)
 	found.clusters = func() []*natscluster.NatsCluster {
 		return lists.Filter(catalog.All[natscluster.NatsCluster](ctx, all, trusted.Namespace),
 			func(cluster *natscluster.NatsCluster) bool { return all.OperatorOf(ctx, cluster) == trusted })

@@ -109,10 +109,9 @@ func (r *references) leadsTo(ctx context.Context, root target, c *Cluster) bool 
 		return false
 	}
 
-	ref := cluster.Spec.Auth.TrustRef
 	trust := r.get(ctx, target{
 		kind:      natsv1beta1.GroupVersion.WithKind(natsv1beta1.KindNatsOperatorTrust),
-		ObjectKey: client.ObjectKey{Namespace: ref.NamespaceFrom(c.Namespace), Name: ref.Name},
+		ObjectKey: cluster.Spec.Auth.TrustRef.KeyFrom(c.Namespace),
 	})
 	if trust == nil {
 		return false

@@ -205,9 +205,8 @@ func trustedAccounts(ctx context.Context, s *kube.Session) accountSet {
 		accounts := map[client.ObjectKey]bool{}
 		preloaded := preloadedTrusts(ctx, s)
 		for _, trust := range trusts.Items {
-			ref := trust.Spec.AccountRef
 			if trust.Status.JWT != "" && preloaded[client.ObjectKeyFromObject(&trust)] {
-				accounts[client.ObjectKey{Namespace: ref.NamespaceFrom(trust.Namespace), Name: ref.Name}] = true
+				accounts[trust.Spec.AccountRef.KeyFrom(trust.Namespace)] = true
 			}
 		}
 		return accounts
@@ -225,7 +224,7 @@ func preloadedTrusts(ctx context.Context, s *kube.Session) map[client.ObjectKey]
 			refs = append(refs, remote.LocalAccountTrustRef)
 		}
 		for _, ref := range refs {
-			trusts[client.ObjectKey{Namespace: ref.NamespaceFrom(cluster.Namespace), Name: ref.Name}] = true
+			trusts[ref.KeyFrom(cluster.Namespace)] = true
 		}
 	}
 	return trusts

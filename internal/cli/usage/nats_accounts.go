@@ -12,7 +12,6 @@ import (
 
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/catalog"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -123,7 +122,7 @@ func (n *natsReader) describeAccounts(ctx context.Context, complete []*natsclust
 		if reported[resource.Status.PublicKey] || len(signedLimits(resource)) == 0 {
 			continue
 		}
-		operator := keyOf(resource.Namespace, resource.Spec.OperatorRef)
+		operator := resource.Spec.OperatorRef.KeyFrom(resource.Namespace)
 		account := Account{ID: resource.Status.PublicKey, home: operator.Namespace}
 		account.describe(resource)
 		trusts := func(cluster *natscluster.NatsCluster) bool { return n.OperatorOf(ctx, cluster) == operator }
@@ -163,8 +162,4 @@ func (n *natsReader) describeWithoutResource(ctx context.Context, account *Accou
 			account.Namespace = cmp.Or(deleted.Namespace, operator.Namespace)
 		}
 	}
-}
-
-func keyOf(namespace string, ref natsv1beta1.ObjectReference) client.ObjectKey {
-	return client.ObjectKey{Namespace: ref.NamespaceFrom(namespace), Name: ref.Name}
 }

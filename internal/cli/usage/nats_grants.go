@@ -71,7 +71,7 @@ func (r reader) countTenancies(ctx context.Context) map[tenancy]int64 {
 	used := map[tenancy]int64{}
 	for _, account := range catalog.All[natsauth.NatsAccount](ctx, r.Catalog) {
 		if account.Status.PublicKey != "" {
-			operator := keyOf(account.Namespace, account.Spec.OperatorRef)
+			operator := account.Spec.OperatorRef.KeyFrom(account.Namespace)
 			used[tenancy{namespace: account.Namespace, kind: natsauth.KindNatsOperator, target: operator}]++
 		}
 	}
@@ -88,7 +88,7 @@ func (r reader) countTenancies(ctx context.Context) map[tenancy]int64 {
 	for _, user := range catalog.All[natsauth.NatsUser](ctx, r.Catalog) {
 		if user.Status.PublicKey != "" {
 			ref := user.Spec.AccountRef
-			account := keyOf(user.Namespace, ref.ObjectReference)
+			account := ref.KeyFrom(user.Namespace)
 			used[tenancy{namespace: user.Namespace, kind: string(ref.Kind), target: account}]++
 		}
 	}

@@ -31,7 +31,7 @@ func (n *natsReader) isUsed(ctx context.Context, cluster *natscluster.NatsCluste
 
 	operator := n.OperatorOf(ctx, cluster)
 	return slices.ContainsFunc(catalog.All[natsauth.NatsAccount](ctx, n.Catalog), func(a *natsauth.NatsAccount) bool {
-		return n.selects(a.Namespace) && keyOf(a.Namespace, a.Spec.OperatorRef) == operator
+		return n.selects(a.Namespace) && a.Spec.OperatorRef.KeyFrom(a.Namespace) == operator
 	})
 }
 

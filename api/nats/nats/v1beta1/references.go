@@ -1,6 +1,10 @@
 package v1beta1
 
-import "cmp"
+import (
+	"cmp"
+
+	"k8s.io/apimachinery/pkg/types"
+)
 
 // ObjectReference names an object whose kind is determined by the referring field.
 type ObjectReference struct {
@@ -20,6 +24,11 @@ type ObjectReference struct {
 // NamespaceFrom returns the namespace of the referenced object, which defaults to the namespace referrer.
 func (r ObjectReference) NamespaceFrom(referrer string) string {
 	return cmp.Or(r.Namespace, referrer)
+}
+
+// KeyFrom returns the namespace and name of the referenced object, for a referrer in the given namespace.
+func (r ObjectReference) KeyFrom(referrer string) types.NamespacedName {
+	return types.NamespacedName{Namespace: r.NamespaceFrom(referrer), Name: r.Name}
 }
 
 // Credentials selects the credentials of a NATS user.

@@ -91,7 +91,7 @@ func Get(
 	if err := Check(ctx, reader, scheme, from, ref, target); err != nil {
 		return err
 	}
-	return reader.Get(ctx, client.ObjectKey{Namespace: ref.NamespaceFrom(from.Namespace), Name: ref.Name}, target)
+	return reader.Get(ctx, ref.KeyFrom(from.Namespace), target)
 }
 
 // Check is like Get, but does not read the object.

@@ -153,21 +153,16 @@ func (s Step) isRemoved(ctx context.Context, server observe.Server, connection c
 	}
 
 	inSpec := slices.ContainsFunc(s.Cluster.Spec.LeafRemotes, func(remote v1beta1.LeafRemote) bool {
-		return s.connectionOf(remote) == connection
+		return remote.ConnectionRef.KeyFrom(s.Cluster.Namespace) == connection
 	})
 	return !inSpec || apierrors.IsNotFound(s.Applier.Client.Get(ctx, connection, &natsv1beta1.NatsConnection{}))
-}
-
-func (s Step) connectionOf(remote v1beta1.LeafRemote) client.ObjectKey {
-	ref := remote.ConnectionRef
-	return client.ObjectKey{Namespace: ref.NamespaceFrom(s.Cluster.Namespace), Name: ref.Name}
 }
 
 // deniedInSpec returns the entries of spec.leafRemotes that no grant admits.
 func (s Step) deniedInSpec(ctx context.Context) []render.LeafRemote {
 	var denied []render.LeafRemote
 	for _, remote := range s.Cluster.Spec.LeafRemotes {
-		key := s.connectionOf(remote)
+		key := remote.ConnectionRef.KeyFrom(s.Cluster.Namespace)
 		if why := s.refusal(ctx, key); why != "" {
 			denied = append(denied, render.LeafRemote{Connection: key, Denied: why})
 		}

@@ -84,8 +84,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (*render.Trus
 func Read(
 	ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers fact.Fact[observe.Servers],
 ) Input {
-	ref := cluster.Spec.Auth.TrustRef
-	key := client.ObjectKey{Namespace: ref.NamespaceFrom(cluster.Namespace), Name: ref.Name}
+	key := cluster.Spec.Auth.TrustRef.KeyFrom(cluster.Namespace)
 	in := Input{Name: key.String(), Version: cluster.Spec.Version}
 	in.Running, in.RunningOperators = running(servers)
 	from := grants.Referrer{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: cluster.Namespace}

@@ -115,10 +115,6 @@ func (r Resolver) Resolve(ctx context.Context) (Resolved, wait.Wait) {
 	return out, blocker
 }
 
-func (r Resolver) key(ref natsv1beta1.ObjectReference) client.ObjectKey {
-	return client.ObjectKey{Namespace: ref.NamespaceFrom(r.Cluster.Namespace), Name: ref.Name}
-}
-
 // duplicates reports whether the remotes share a NatsConnection, or nats-server could not tell them apart.
 func duplicates(a, b render.LeafRemote) bool {
 	if a.SameConnection(b) {
@@ -156,7 +152,7 @@ var hubURL = regexp.MustCompile(`^[a-z-]+://([\w.-]+|\[[0-9A-Fa-f:]+\])(:\d{1,5}
 func (r Resolver) connection(
 	ctx context.Context, ref natsv1beta1.ObjectReference,
 ) (render.LeafRemote, wait.Wait) {
-	remote := render.LeafRemote{Connection: r.key(ref)}
+	remote := render.LeafRemote{Connection: ref.KeyFrom(r.Cluster.Namespace)}
 	var connection natsv1beta1.NatsConnection
 	if blocker := r.get(ctx, ref, &connection); blocker.Blocks() {
 		if blocker.Gate != step.GateGranted {

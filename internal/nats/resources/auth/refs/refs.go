@@ -38,7 +38,7 @@ func Of(object client.Object) ID {
 
 // Target returns the object that a reference in from names.
 func Target(from client.Object, kind string, ref natsv1beta1.ObjectReference) ID {
-	return ID{Kind: kind, ObjectKey: client.ObjectKey{Namespace: ref.NamespaceFrom(from.GetNamespace()), Name: ref.Name}}
+	return ID{Kind: kind, ObjectKey: ref.KeyFrom(from.GetNamespace())}
 }
 
 // AccountTarget is like Target for a reference that names its kind.

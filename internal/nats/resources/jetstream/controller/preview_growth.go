@@ -65,7 +65,7 @@ func (s *session) mayAwaitReplicas(ctx context.Context, cluster *clusterv1beta1.
 	}
 
 	connection := &natsv1beta1.NatsConnection{}
-	key := client.ObjectKey{Namespace: s.ConnectionRef.NamespaceFrom(s.key.Namespace), Name: s.ConnectionRef.Name}
+	key := s.ConnectionRef.KeyFrom(s.key.Namespace)
 	if err := s.access.Client.Get(ctx, key, connection); err != nil {
 		return false
 	}

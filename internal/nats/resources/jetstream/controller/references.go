@@ -48,7 +48,7 @@ func (s *session) connect(ctx context.Context) error {
 	}
 
 	s.api.Stream = stream
-	s.connection = client.ObjectKey{Namespace: ref.NamespaceFrom(s.key.Namespace), Name: ref.Name}
+	s.connection = ref.KeyFrom(s.key.Namespace)
 	s.conn, s.api.Transport, err = s.access.Connect(ctx, from, ref, s.StreamRef)
 	if err != nil {
 		return err
@@ -102,8 +102,7 @@ func (s *session) resolveStream(
 	}
 
 	if s.isPreview() {
-		own := stream.Spec.ConnectionRef
-		connection := client.ObjectKey{Namespace: own.NamespaceFrom(stream.Namespace), Name: own.Name}
+		connection := stream.Spec.ConnectionRef.KeyFrom(stream.Namespace)
 		s.isStreamInCommit = s.commit.HasStream(connection, managed.View(stream).Spec.Name)
 	}
 
