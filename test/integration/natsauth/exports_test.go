@@ -9,9 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -157,4 +161,63 @@ func TestRefusedEditAdmitsNoImporter(t *testing.T) {
 
 	l.edit(accountKind, "exporter", "mappings: null")
 	l.awaitReply(outsider, "orders.eu.new", "served")
+}
+
+func TestAdoptionOfAccountsThatImportFromEachOther(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	admin := l.connect(0, l.addUser("admin", "sys"))
+	peers := map[string]string{"east": "west", "west": "east"}
+	identities := map[string]keys.Key{}
+	for name := range peers {
+		identities[name] = l.addSeed(name, nkeys.PrefixByteAccount)
+	}
+
+	clients := map[string]*nats.Conn{}
+	for name, peer := range peers {
+		own, other := identities[name], identities[peer]
+		signer := l.addSeed(name+"-signer", nkeys.PrefixByteAccount)
+		activation := jwt.NewActivationClaims(own.Public)
+		activation.ImportSubject, activation.ImportType = jwt.Subject(peer), jwt.Service
+
+		existing := jwt.NewAccountClaims(own.Public)
+		existing.SigningKeys.Add(signer.Public)
+		existing.Exports.Add(&jwt.Export{Subject: jwt.Subject(name), Type: jwt.Service, TokenReq: true})
+		existing.Imports.Add(&jwt.Import{
+			Subject: jwt.Subject(peer), Type: jwt.Service, Account: other.Public, Token: l.encode(activation, other),
+		})
+		l.pushExternally(admin, existing)
+	}
+	for name, identity := range identities {
+		user := l.newKey(nkeys.PrefixByteUser)
+		clients[name] = l.connect(0, l.credentialsFile(l.encode(jwt.NewUserClaims(user.Public), identity), user))
+		l.serve(clients[name], name)
+	}
+
+	exports := func(name string) string {
+		return fmt.Sprintf("exports: [{name: api, type: Service, subject: %s, access: Private, importers: "+
+			"[{kind: NatsAccount, name: %s}, {kind: NatsAccount, name: guest}]}]", name, peers[name])
+	}
+	imports := func(from string) string { return "imports: [{export: api, " + l.accountRef(from) + "}]" }
+	for name := range peers {
+		l.Create(accountKind, name, l.operatorRef(), exports(name), fmt.Sprintf("keys: {identity: {secretKeyRef: "+
+			"{name: %s, key: seed}}, signing: [{name: first, secretKeyRef: {name: %[1]s-signer, key: seed}}]}", name))
+		l.awaitReady(accountKind, name, v1beta1.ReasonTakeoverDropsClaims)
+	}
+
+	t.Log("A new importer waits for the adoption, although the servers would accept its token.")
+	l.Create(accountKind, "guest", l.operatorRef(), imports("east"))
+	l.awaitReady(accountKind, "guest", v1beta1.ReasonImportsUnresolved)
+	guest := l.connect(0, l.addUser("guest", "guest"))
+	l.awaitReply(guest, "east", "no responders")
+
+	for name, peer := range peers {
+		l.edit(accountKind, name, imports(peer))
+	}
+	for name, peer := range peers {
+		l.awaitDistributed(name)
+		l.awaitReply(clients[name], peer, "served")
+	}
+	l.awaitReply(guest, "east", "served")
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/revocation"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
 func newKey(prefix nkeys.PrefixByte) keys.Key {
@@ -367,9 +368,14 @@ func TestResolveImports(t *testing.T) {
 		}
 	}
 
-	private := func(importer string) func(*State) {
+	// private lists one importer in the signed spec, and one in the present spec.
+	private := func(signed, importer string) func(*State) {
 		return func(e *State) {
 			e.Spec.Exports[0].Access = v1beta1.AccessPrivate
+			e.Spec.Exports[0].Importers = []v1beta1.AccountReference{ref(signed)}
+			e.RecordPrivateExports()
+			e.Current.Exports.Add(&jwt.Export{Name: "e", Subject: "e", Type: jwt.Stream, TokenReq: true})
+			e.SetJWT(must.Get(e.Current.Encode(operator.Pair)))
 			e.Spec.Exports[0].Importers = []v1beta1.AccountReference{ref(importer)}
 		}
 	}
@@ -382,9 +388,10 @@ func TestResolveImports(t *testing.T) {
 		omitted string
 	}{
 		"public":           {change: func(*State) {}},
-		"private":          {change: private("a"), signers: usable},
-		"no seed":          {change: private("a"), omitted: "no usable signing key"},
-		"not listed":       {change: private("other"), signers: usable, omitted: "does not list this account"},
+		"private":          {change: private("a", "a"), signers: usable},
+		"no seed":          {change: private("a", "a"), omitted: "no usable signing key"},
+		"not listed":       {change: private("a", "other"), signers: usable, omitted: "does not list this account"},
+		"not listed yet":   {change: private("other", "a"), signers: usable, omitted: "describe natsaccount b"},
 		"export removed":   {change: func(e *State) { e.Spec.Exports = nil }, omitted: "no export with that name"},
 		"invalid subject":  {change: func(e *State) { e.Spec.Exports[0].Subject = "a b" }, omitted: "spaces"},
 		"another operator": {change: func(e *State) { e.Spec.OperatorRef.Name = "x" }, omitted: "another NatsOperator"},

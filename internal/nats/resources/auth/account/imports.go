@@ -48,16 +48,21 @@ type Imports struct {
 // ResolveImports resolves the imports in the spec.
 func (s *State) ResolveImports(exporters Exporters) (result Imports) {
 	var problems []string
+	var remedies []wait.Remedy
 	for _, spec := range s.Spec.Imports {
 		if name, err := s.resolveImport(&result, spec, exporters); err != nil {
 			result.Denied = result.Denied || refs.IsDenied(err)
-			problems = append(problems, msgfmt.Because(name, strings.TrimSuffix(resource.WaitOf(err).Cause, ".")))
+			problem := resource.WaitOf(err)
+			problems = append(problems, msgfmt.Because(name, strings.TrimSuffix(problem.Cause, ".")))
+			if len(remedies) == 0 && resource.ReasonOf(err) == v1beta1.ReasonPending {
+				remedies = problem.Remedies
+			}
 		}
 	}
 
 	if len(problems) > 0 {
 		result.Omitted = resource.Waiting(v1beta1.ReasonImportsUnresolved,
-			"Some imports are not applied. %s.", msgfmt.Reasons(problems)).
+			"Some imports are not applied. %s.", msgfmt.Reasons(problems)).With(remedies...).
 			With(wait.EditSpec("Correct spec.imports, or create the accounts, exports and grants that it needs"))
 	}
 	return result
@@ -139,12 +144,13 @@ func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporte
 		running := claims.ExportFor(imported, signed)
 		hadToken := wasPrivate && wildcard.Covers(previous.Subject, imported.Subject)
 		isPrivate = isPrivate || (hadToken && running != nil && running.TokenReq)
-		isAdmitted = hadToken || running != nil || exporter.JWT == ""
+		isAdmitted = hadToken || running != nil || s.importsOnServers(imported)
 	}
 
 	if isPrivate && from.Signers != nil {
 		if !isAdmitted {
-			return cmp.Or(invalid, errors.New("the export waits until the spec of its account is signed"))
+			return cmp.Or[error](invalid, resource.Waiting(v1beta1.ReasonPending,
+				"the export waits until the spec of its account is signed").With(exporter.ID().Inspect(v1beta1.ConditionReady)))
 		}
 		signers, unread := from.Signers(exporter)
 		signer := activationSigner(exporter, signers, previous.Token)
@@ -175,6 +181,16 @@ func (s *State) signedExports(exporter refs.Account) jwt.Exports {
 	return slices.DeleteFunc(claims.SignedExports(exporter.JWT), func(signed *jwt.Export) bool {
 		return slices.ContainsFunc(exporter.PrivateExports, func(export v1beta1.PrivateExportStatus) bool {
 			return export.Name == signed.Name && !s.isAmong(export.Importers, exporter)
+		})
+	})
+}
+
+// importsOnServers reports whether a JWT that the status lacks, as in a takeover, already has the import.
+func (s *State) importsOnServers(imported *jwt.Import) bool {
+	return slices.ContainsFunc(s.Others, func(other *jwt.AccountClaims) bool {
+		return slices.ContainsFunc(other.Imports, func(old *jwt.Import) bool {
+			isSameSource := old != nil && old.Account == imported.Account && old.Type == imported.Type
+			return isSameSource && wildcard.Covers(old.Subject, imported.Subject)
 		})
 	})
 }
