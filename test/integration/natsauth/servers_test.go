@@ -46,10 +46,14 @@ func resolverDir(server *realnats.Server) string {
 	return filepath.Join(filepath.Dir(server.Log()), "jwt")
 }
 
-// storedJWT returns the account JWT on a server's disk, or "".
+// storedJWT returns the account JWT on a server's disk, or "". The server empties the file before it writes a new JWT.
 func storedJWT(server *realnats.Server, account string) string {
-	content, _ := os.ReadFile(filepath.Join(resolverDir(server), account+".jwt"))
-	return string(content)
+	for deadline := time.Now().Add(timeout); ; time.Sleep(time.Millisecond) {
+		content, err := os.ReadFile(filepath.Join(resolverDir(server), account+".jwt"))
+		if err != nil || len(content) > 0 || time.Now().After(deadline) {
+			return string(content)
+		}
+	}
 }
 
 func dial(server *realnats.Server, credentials []byte, options ...nats.Option) (*nats.Conn, error) {
