@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -149,6 +150,16 @@ func TestRefusedEditAdmitsNoImporter(t *testing.T) {
 	l.edit(accountKind, "exporter", running)
 	l.awaitReply(outsider, "news.today", "served")
 
+	t.Log("The guest's stream export becomes a service with the subject of the closed one.")
+	asService := export("news", "orders.>", guest)
+	l.edit(accountKind, "exporter", "exports: ["+orders+", "+strings.Replace(asService, "Service", "Stream", 1)+"]")
+	l.Eventually(l.account).WithArguments("guest").Should(gomega.HaveField("Imports",
+		gomega.ConsistOf(gomega.HaveField("Type", v1beta1.ExportStream))))
+	l.edit(accountKind, "exporter", "exports: ["+orders+", "+asService+"]")
+	expectNoOrders()
+	l.edit(accountKind, "exporter", running)
+	l.awaitReply(outsider, "news.today", "served")
+
 	t.Log("The guest is added to the importers.")
 	shared := export("orders", "orders.>", member+", "+guest)
 	l.edit(accountKind, "exporter", "exports: ["+shared+", "+news+"], "+refusedEdit)
@@ -206,11 +217,10 @@ func TestAdoptionOfAccountsThatImportFromEachOther(t *testing.T) {
 		l.awaitReady(accountKind, name, v1beta1.ReasonTakeoverDropsClaims)
 	}
 
-	t.Log("A new importer waits for the adoption, although the servers would accept its token.")
-	l.Create(accountKind, "guest", l.operatorRef(), imports("east"))
-	l.awaitReady(accountKind, "guest", v1beta1.ReasonImportsUnresolved)
+	t.Log("A listed importer does not wait for the exporter's adoption.")
+	l.addAccount("guest", imports("east"))
 	guest := l.connect(0, l.addUser("guest", "guest"))
-	l.awaitReply(guest, "east", "no responders")
+	l.awaitReply(guest, "east", "served")
 
 	for name, peer := range peers {
 		l.edit(accountKind, name, imports(peer))

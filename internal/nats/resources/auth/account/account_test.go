@@ -386,12 +386,15 @@ func TestResolveImports(t *testing.T) {
 		denial  error
 		signers keys.Signers
 		omitted string
+		// adopted is true if the importer's JWT on the servers has the import.
+		adopted bool
 	}{
 		"public":           {change: func(*State) {}},
 		"private":          {change: private("a", "a"), signers: usable},
 		"no seed":          {change: private("a", "a"), omitted: "no usable signing key"},
 		"not listed":       {change: private("a", "other"), signers: usable, omitted: "does not list this account"},
 		"not listed yet":   {change: private("other", "a"), signers: usable, omitted: "describe natsaccount b"},
+		"adopted importer": {change: private("other", "a"), signers: usable, adopted: true},
 		"export removed":   {change: func(e *State) { e.Spec.Exports = nil }, omitted: "no export with that name"},
 		"invalid subject":  {change: func(e *State) { e.Spec.Exports[0].Subject = "a b" }, omitted: "spaces"},
 		"another operator": {change: func(e *State) { e.Spec.OperatorRef.Name = "x" }, omitted: "another NatsOperator"},
@@ -405,6 +408,11 @@ func TestResolveImports(t *testing.T) {
 		s.Spec.Imports = []v1beta1.Import{{AccountRef: ref("b"), Export: "e"}}
 		exporter.Spec.Exports = []v1beta1.Export{{Name: "e", Subject: "e"}}
 		tc.change(exporter)
+		if tc.adopted {
+			existing := jwt.NewAccountClaims(s.Status.PublicKey)
+			existing.Imports = jwt.Imports{nil, {Account: exporter.Status.PublicKey, Subject: "e", Type: jwt.Stream}}
+			s.Observe([]*jwt.AccountClaims{existing}, false /* hasCurrent */)
+		}
 		got := s.ResolveImports(Exporters{
 			Get:     func(refs.ID) (refs.Account, error) { return exporter.Account, tc.denial },
 			Signers: func(refs.Account) (keys.Signers, error) { return tc.signers, nil },

@@ -132,6 +132,9 @@ func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporte
 	}
 
 	imported := claims.Import(name, key, export, spec.LocalSubject)
+	if previous.Account != key || previous.Type != imported.Type { // its token is for another export
+		previous = jwt.Import{}
+	}
 	invalid := claims.ValidateImport(s.Status.PublicKey, imported)
 	isPrivate := export.Access == v1beta1.AccessPrivate
 	wasPrivate := previous.Token != ""
@@ -144,7 +147,8 @@ func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporte
 		running := claims.ExportFor(imported, signed)
 		hadToken := wasPrivate && wildcard.Covers(previous.Subject, imported.Subject)
 		isPrivate = isPrivate || (hadToken && running != nil && running.TokenReq)
-		isAdmitted = hadToken || running != nil || s.importsOnServers(imported)
+		isUnsigned := exporter.JWT == "" // during its adoption, only the spec says who has a token
+		isAdmitted = hadToken || running != nil || isUnsigned || s.importsOnServers(imported)
 	}
 
 	if isPrivate && from.Signers != nil {
