@@ -18,6 +18,7 @@ import (
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 )
 
@@ -108,19 +109,20 @@ func Run(ctx context.Context, s *kube.Session, ref string, skip []string) (*Repo
 
 func (r *Report) addCluster(ctx context.Context, c cluster) {
 	name := c.Kind + " " + c.Namespace + "/" + c.Name
+	c.groups = func(ctx context.Context) ([]redundancy.Group, error) {
+		return c.session.Replicas(ctx, c.session.DryRun(), c.Object)
+	}
 	switch object := c.Object.(type) {
 	case *natscluster.NatsCluster:
 		c.controller = natscontroller.Owner
 		c.software = risks.NATS
 		c.zoneLabel = object.Spec.Zones.NodeLabel
-		c.groups = groupsOf(c.session, object, c.session.NATSReconciler)
 		run(ctx, r, name, c, clusterChecks)
 		run(ctx, r, name, newNATS(ctx, c, object), natsChecks)
 	case *v1beta2.GarageCluster:
 		c.controller = garagecontroller.Owner
 		c.software = risks.Garage
 		c.zoneLabel = object.Spec.ZoneFrom.NodeLabel
-		c.groups = groupsOf(c.session, object, c.session.GarageReconciler)
 		shared := clusterChecks
 		own := garageChecks
 		if object.IsEdge() {

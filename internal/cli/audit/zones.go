@@ -9,29 +9,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 )
-
-type inspector[T any] interface {
-	Replicas(ctx context.Context, cluster T) ([]redundancy.Group, error)
-}
-
-// groupsOf returns a function that observes a cluster's replicas as its operator does.
-func groupsOf[T client.Object, R inspector[T]](
-	s *kube.Session, object T, connect func(context.Context, *kube.DryRun, client.Object) (R, error),
-) func(context.Context) ([]redundancy.Group, error) {
-	return func(ctx context.Context) ([]redundancy.Group, error) {
-		reconciler, err := connect(ctx, s.DryRun(), object)
-		if err != nil {
-			return nil, err
-		}
-		return reconciler.Replicas(ctx, object)
-	}
-}
 
 func (c cluster) zones(ctx context.Context) (string, error) {
 	problem, err := c.zonesByLabel(ctx, corev1.LabelTopologyZone)

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/clients/sysapi"
@@ -192,4 +193,20 @@ func (s *Session) NATSConnections(secrets client.Reader) *connect.Pool {
 		Secrets: secrets,
 		Dialer:  func(namespace string) nats.CustomDialer { return s.Dialer(namespace).forNATS() },
 	}
+}
+
+// Replicas returns the replica groups of a NatsCluster or a GarageCluster, as its operator observes them.
+func (s *Session) Replicas(ctx context.Context, c *DryRun, cluster client.Object) ([]redundancy.Group, error) {
+	if garage, isGarage := cluster.(*v1beta2.GarageCluster); isGarage {
+		r, err := s.GarageReconciler(ctx, c, garage)
+		if err != nil {
+			return nil, err
+		}
+		return r.Replicas(ctx, garage)
+	}
+	r, err := s.NATSReconciler(ctx, c, cluster)
+	if err != nil {
+		return nil, err
+	}
+	return r.Replicas(ctx, cluster.(*natscluster.NatsCluster))
 }

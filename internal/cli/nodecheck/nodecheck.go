@@ -155,35 +155,21 @@ func ownerOf(pod corev1.Pod) (kind, name string) {
 }
 
 func (c *Cluster) inspect(ctx context.Context, s *kube.Session, dryRun *kube.DryRun, onNode []corev1.Pod) (err error) {
-	key := client.ObjectKey{Namespace: c.Namespace, Name: c.Name}
+	var cluster client.Object
 	switch c.Kind {
 	case natscluster.KindNatsCluster:
-		c.groups, err = replicas(ctx, dryRun, key, &natscluster.NatsCluster{}, s.NATSReconciler)
+		cluster = &natscluster.NatsCluster{}
 	case v1beta2.KindGarageCluster:
-		c.groups, err = replicas(ctx, dryRun, key, &v1beta2.GarageCluster{}, s.GarageReconciler)
+		cluster = &v1beta2.GarageCluster{}
 	default:
-		err = c.inspectCeph(ctx, s, onNode)
+		return c.inspectCeph(ctx, s, onNode)
 	}
+
+	if err := dryRun.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: c.Name}, cluster); err != nil {
+		return err
+	}
+	c.groups, err = s.Replicas(ctx, dryRun, cluster)
 	return err
-}
-
-type inspector[T any] interface {
-	Replicas(ctx context.Context, cluster T) ([]redundancy.Group, error)
-}
-
-// replicas reads a cluster, and returns its replica groups as its operator observes them.
-func replicas[T client.Object, R inspector[T]](
-	ctx context.Context, c *kube.DryRun, key client.ObjectKey, cluster T,
-	connect func(context.Context, *kube.DryRun, client.Object) (R, error),
-) ([]redundancy.Group, error) {
-	if err := c.Get(ctx, key, cluster); err != nil {
-		return nil, err
-	}
-	reconciler, err := connect(ctx, c, cluster)
-	if err != nil {
-		return nil, err
-	}
-	return reconciler.Replicas(ctx, cluster)
 }
 
 // Print writes the result for people.

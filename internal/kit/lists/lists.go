@@ -5,6 +5,7 @@ package lists
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
 // Map returns the result of convert for each item.
@@ -71,4 +72,14 @@ func Count[T any](items []T, matches func(T) bool) (count int) {
 // Unique returns the distinct items in ascending order.
 func Unique[T cmp.Ordered](items []T) []T {
 	return slices.Compact(slices.Sorted(slices.Values(items)))
+}
+
+// AfterPrefix returns the rest of the first item that has the prefix, or "".
+func AfterPrefix(items []string, prefix string) string {
+	for _, item := range items {
+		if rest, found := strings.CutPrefix(item, prefix); found {
+			return rest
+		}
+	}
+	return ""
 }

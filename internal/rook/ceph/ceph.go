@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // A Client runs the ceph CLI with the given arguments and returns its standard output. If the first
@@ -204,14 +206,7 @@ func (m Metadata) IDOf(disk string) string { return valueOf(m.DeviceIDs, disk) }
 // DiskPath returns the data disk's /dev/disk/by-path link, or "" if Ceph does not know it.
 func (m Metadata) DiskPath() string { return valueOf(m.DevicePaths, m.Disk) }
 
-func valueOf(list, name string) string {
-	for pair := range strings.SplitSeq(list, ",") {
-		if value, found := strings.CutPrefix(pair, name+"="); found {
-			return value
-		}
-	}
-	return ""
-}
+func valueOf(list, name string) string { return lists.AfterPrefix(strings.Split(list, ","), name+"=") }
 
 // Metadata returns the OSD's metadata.
 func (c Client) Metadata(ctx context.Context, id int) (Metadata, error) {

@@ -9,6 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/filesystem"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // The subcommands. Their first argument is the metadata directory.
@@ -59,34 +62,19 @@ func flushFiles(directories ...string) (failed error) {
 		entries, err := os.ReadDir(directory)
 		for _, entry := range entries {
 			if entry.Type().IsRegular() {
-				fileErr := Flush(filepath.Join(directory, entry.Name()))
+				fileErr := filesystem.Flush(filepath.Join(directory, entry.Name()))
 				failed = errors.Join(failed, fileErr)
 			}
 		}
-		directoryErr := Flush(directory)
+		directoryErr := filesystem.Flush(directory)
 		failed = errors.Join(failed, err, directoryErr)
 	}
 	return failed
 }
 
-// Flush writes a file or a directory to the disk.
-func Flush(path string) error {
-	file, err := os.Open(filepath.Clean(path))
-	if err != nil {
-		return err
-	}
-	syncErr := file.Sync()
-	closeErr := file.Close()
-	return errors.Join(syncErr, closeErr)
-}
-
 // flushEach flushes the paths in order, even after a failure.
 func flushEach(paths ...string) error {
-	var errs []error
-	for _, path := range paths {
-		errs = append(errs, Flush(path))
-	}
-	return errors.Join(errs...)
+	return errors.Join(lists.Map(paths, filesystem.Flush)...)
 }
 
 // discardKey removes the key of a node that lost power before it was flushed, and the record of its marker files.
@@ -170,7 +158,7 @@ func setAside(metadata, aside string) error {
 	}
 
 	renameErr := os.Rename(partial, aside)
-	flushErr := Flush(metadata)
+	flushErr := filesystem.Flush(metadata)
 	return errors.Join(renameErr, flushErr)
 }
 
@@ -190,7 +178,7 @@ func moveOut(aside, to string) {
 
 		mkdirErr := os.MkdirAll(to, 0o750)
 		copyErr := copyFile(path, target)
-		flushErr := Flush(to)
+		flushErr := filesystem.Flush(to)
 		if err := errors.Join(mkdirErr, copyErr, flushErr); err != nil {
 			cleanupErr := os.Remove(target)
 			return errors.Join(err, cleanupErr)

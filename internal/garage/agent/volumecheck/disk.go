@@ -1,7 +1,6 @@
 package volumecheck
 
 import (
-	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -9,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/filesystem"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
@@ -56,7 +56,7 @@ func (d Disk) read(name string) ([]byte, error) {
 		return nil, nil
 	}
 	content, err := os.ReadFile(d.path(name))
-	return content, ignoreNotExist(err)
+	return content, filesystem.IgnoreNotExist(err)
 }
 
 // list returns the names in the directory, or nil if there is none.
@@ -65,14 +65,7 @@ func (d Disk) list() ([]string, error) {
 		return nil, nil
 	}
 	entries, err := os.ReadDir(d.path("."))
-	return lists.Map(entries, fs.DirEntry.Name), ignoreNotExist(err)
-}
-
-func ignoreNotExist(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+	return lists.Map(entries, fs.DirEntry.Name), filesystem.IgnoreNotExist(err)
 }
 
 // writtenPaths returns the directory, if it exists, and the entries near its top that Garage changes.

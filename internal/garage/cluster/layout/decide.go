@@ -449,7 +449,7 @@ func (in Input) nodesWithLostRole(current adminapi.Layout) []string {
 // restorableNodes returns v.lost, unless a storage role is down and has no GarageNode. A restored role raises the
 // majority that buckets and keys need, which the nodes that are up might then not reach.
 func (v view) restorableNodes() []string {
-	isStray := func(r adminapi.NodeRole) bool { return !isGateway(r) && v.isTombstone(r.ID) }
+	isStray := func(r adminapi.NodeRole) bool { return r.Stores() && v.isTombstone(r.ID) }
 	if slices.ContainsFunc(v.layout.Roles, isStray) {
 		return nil
 	}

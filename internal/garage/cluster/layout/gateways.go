@@ -13,8 +13,6 @@ import (
 // that state, so the removal waits for no other operation.
 var deadGatewayChecks = []func(view) wait.Wait{checkAnswers, checkSites, checkSameLayout, checkOwnStaging}
 
-func isGateway(role adminapi.NodeRole) bool { return !role.Stores() }
-
 // compareGateways returns the gateway roles that differ from the spec. It never turns a storage role into a gateway,
 // which would drain it. It puts every gateway into a zone with storage, because Garage would count another zone towards
 // the maximum zone redundancy and reject the layout.
@@ -33,7 +31,7 @@ func (in Input) compareGateways(current adminapi.Layout) roleChanges {
 		switch {
 		case i < 0 && in.seenByStorage(node.ID):
 			found.add(node)
-		case i >= 0 && isGateway(current.Roles[i]) && !current.Roles[i].Equal(node.Role):
+		case i >= 0 && !current.Roles[i].Stores() && !current.Roles[i].Equal(node.Role):
 			found.update(node)
 		}
 	}
@@ -49,7 +47,7 @@ func (in Input) storageZones(current adminapi.Layout) []string {
 		if i >= 0 {
 			role.Zone = in.Nodes[i].Role.Zone
 		}
-		if !isGateway(role) {
+		if role.Stores() {
 			zones = append(zones, role.Zone)
 		}
 	}
@@ -66,7 +64,7 @@ func (in Input) seenByStorage(id adminapi.NodeID) bool {
 // owns reports whether this GarageCluster assigned the role, or a deleted one whose storage nodes it has adopted.
 // A recreated edge GarageCluster also owns the dead gateways of its predecessor.
 func (v view) owns(role adminapi.NodeRole) bool {
-	if v.NameTag != "" && slices.Contains(role.Tags, v.NameTag) && isGateway(role) && v.isTombstone(role.ID) {
+	if v.NameTag != "" && slices.Contains(role.Tags, v.NameTag) && !role.Stores() && v.isTombstone(role.ID) {
 		return true
 	}
 	return slices.ContainsFunc(role.Tags, func(tag string) bool { return slices.Contains(v.OwnerTags, tag) })
@@ -74,7 +72,7 @@ func (v view) owns(role adminapi.NodeRole) bool {
 
 func (v view) ownGateways() []adminapi.NodeRole {
 	return slices.DeleteFunc(slices.Clone(v.layout.Roles), func(role adminapi.NodeRole) bool {
-		return !isGateway(role) || !v.owns(role)
+		return role.Stores() || !v.owns(role)
 	})
 }
 
@@ -109,7 +107,7 @@ func (v view) isObsolete(role adminapi.NodeRole) bool {
 	})
 	approvedTombstone := v.isTombstone(role.ID) && (v.RemoveTombstones || v.hasSuccessor(role))
 	abandoned := (v.Teardown || approvedTombstone) && v.owns(role)
-	return isGateway(role) && (deleted || abandoned)
+	return !role.Stores() && (deleted || abandoned)
 }
 
 // obsoleteGateways returns the roles to remove next: all dead gateways, or else one running gateway.
@@ -187,7 +185,7 @@ func (v view) planStop(plan Plan, gateway Node) Plan {
 
 func (v view) isDeadGateway(role adminapi.NodeRole) bool {
 	unreachable := slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.ID == role.ID && !v.reachable(n) })
-	return isGateway(role) && (unreachable || !v.seenByStorage(role.ID))
+	return !role.Stores() && (unreachable || !v.seenByStorage(role.ID))
 }
 
 // wasGateway reports whether a node of an older active layout version was a gateway. Garage reports every former

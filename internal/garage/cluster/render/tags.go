@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // reservedTagPrefixes start the tags by which the operator recognizes its roles.
@@ -43,23 +44,13 @@ func MemberTags(cluster *v1beta2.GarageCluster, member *v1beta1.GarageNode) []st
 	}
 }
 
-// TagValue returns the rest of the first tag with the prefix, or "".
-func TagValue(tags []string, prefix string) string {
-	for _, tag := range tags {
-		if value, found := strings.CutPrefix(tag, prefix); found {
-			return value
-		}
-	}
-	return ""
-}
-
 // TaggedNode returns the name of the cluster's GarageNode whose role has these tags, or "" if they do not show it.
 func TaggedNode(cluster *v1beta2.GarageCluster, tags []string) string {
 	if !slices.Contains(tags, ClusterTag(cluster)) {
 		return ""
 	}
-	if pool := TagValue(tags, v1beta2.TagNodeLocalPool); pool != "" {
-		return MemberName(cluster.Name, pool, TagValue(tags, v1beta2.TagKubernetesNode))
+	if pool := lists.AfterPrefix(tags, v1beta2.TagNodeLocalPool); pool != "" {
+		return MemberName(cluster.Name, pool, lists.AfterPrefix(tags, v1beta2.TagKubernetesNode))
 	}
 
 	for _, tag := range tags {

@@ -14,6 +14,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/filesystem"
 )
 
 const (
@@ -41,7 +43,7 @@ var (
 func identifyDisk(ctx context.Context, volume string, isUsed bool) string {
 	file := filepath.Join(volume, idFile)
 	text, err := os.ReadFile(file)
-	if ignoreMissing(err) != nil {
+	if filesystem.IgnoreNotExist(err) != nil {
 		slog.WarnContext(ctx, "The ID of the disk is unreadable", "error", err)
 		return ""
 	}
@@ -69,7 +71,7 @@ func bindToDisk(root, pidFile, storeDir, id string) error {
 	}
 
 	link := filepath.Join(root, pidFile)
-	if err := ignoreMissing(os.Remove(link)); err != nil { // it outlives a reboot
+	if err := filesystem.IgnoreNotExist(os.Remove(link)); err != nil { // it outlives a reboot
 		return err
 	}
 	if id == "" {
@@ -123,7 +125,7 @@ func replaceFile(ctx context.Context, file, text string) error {
 // checkNotRetired returns an error if the file lists the ID.
 func checkNotRetired(file, id string) error {
 	retired, err := os.ReadFile(file)
-	if ignoreMissing(err) != nil {
+	if filesystem.IgnoreNotExist(err) != nil {
 		return fmt.Errorf("reading the retired disks: %w", err)
 	}
 	if id != "" && slices.Contains(strings.Split(string(retired), ","), id) {

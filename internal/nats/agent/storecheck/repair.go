@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/filesystem"
 )
 
 const (
@@ -93,7 +95,7 @@ func repair(ctx context.Context, file, dir, system string) (Request, error) {
 
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return Request{}, ignoreMissing(err)
+		return Request{}, filesystem.IgnoreNotExist(err)
 	}
 
 	var r Request
@@ -174,7 +176,7 @@ func setAside(from, to string) error {
 	if err := os.MkdirAll(filepath.Dir(to), 0o750); err != nil {
 		return err
 	}
-	if err := ignoreMissing(os.Rename(from, to)); err != nil {
+	if err := filesystem.IgnoreNotExist(os.Rename(from, to)); err != nil {
 		return err
 	}
 
@@ -201,7 +203,7 @@ func setPositionAside(from, to string) error {
 		return err
 	}
 	err = os.Rename(filepath.Join(from, positionFile), filepath.Join(staging, positionFile))
-	if err := ignoreMissing(err); err != nil {
+	if err := filesystem.IgnoreNotExist(err); err != nil {
 		return err
 	}
 	if err := flush(from); err != nil {
@@ -215,7 +217,7 @@ func setPositionAside(from, to string) error {
 func clean(aside string, paths []string) (err error) {
 	for _, path := range paths {
 		files, listErr := os.ReadDir(filepath.Join(aside, path))
-		err = cmp.Or(err, ignoreMissing(listErr))
+		err = cmp.Or(err, filesystem.IgnoreNotExist(listErr))
 		for _, file := range files {
 			removeErr := os.RemoveAll(filepath.Join(aside, path, file.Name()))
 			err = cmp.Or(err, removeErr)
@@ -224,19 +226,4 @@ func clean(aside string, paths []string) (err error) {
 	return err
 }
 
-func flush(dir string) error {
-	file, err := os.Open(dir)
-	if err != nil {
-		return ignoreMissing(err)
-	}
-	syncErr := file.Sync()
-	closeErr := file.Close()
-	return cmp.Or(syncErr, closeErr)
-}
-
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
-}
+func flush(dir string) error { return filesystem.IgnoreNotExist(filesystem.Flush(dir)) }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/filesystem"
 	"github.com/holdfast-dev/holdfast/internal/nats/agent/scrub"
 )
 
@@ -24,7 +25,7 @@ func (r Request) trim(ctx context.Context, dir, aside string) error {
 			return err
 		}
 		if len(cut.New) == 0 {
-			return ignoreMissing(rename(cut.Path, saved))
+			return filesystem.IgnoreNotExist(rename(cut.Path, saved))
 		}
 		if len(cut.Old) > 0 {
 			if err := writeThrough(scratch, saved, cut.Old); err != nil {

@@ -17,9 +17,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/peers"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
@@ -141,7 +141,7 @@ func unseenMembers(snap observe.Snapshot, view, local observe.Process) []adminap
 }
 
 func taggedAddress(tags []string) string {
-	return render.TagValue(tags, v1beta2.TagRPCAddress)
+	return lists.AfterPrefix(tags, v1beta2.TagRPCAddress)
 }
 
 // Diagnose returns a condition reason and message for the connection to a site.

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -103,10 +104,7 @@ func (p *proof) explain(plan Plan) Plan {
 
 // quietUntil returns the end of the latest delay that Garage or the drain has started. Until then, nothing may be due.
 func (p *proof) quietUntil() time.Time {
-	ends := []time.Time{p.journal.SettledAt.Add(offloadInterval)}
-	for _, first := range p.journal.Copies {
-		ends = append(ends, p.secondRepairAt(first))
-	}
+	ends := append(lists.Map(p.journal.Copies, p.secondRepairAt), p.journal.SettledAt.Add(offloadInterval))
 	if source := p.journal.Source; source != nil {
 		ends = append(ends, source.DoneAt.Add(blocksync.DeletionDelay+blocksync.Margin))
 	}

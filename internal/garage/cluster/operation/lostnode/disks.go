@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/filesystem"
 )
 
 // Tasks are the operator subcommands that recovery Pods run, by name.
@@ -26,7 +27,7 @@ func removeDataLayout(_ context.Context, metadata string, data []string) error {
 		_, err := os.Stat(filepath.Join(directory, "garage-marker"))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			return ignoreNotExist(os.Remove(filepath.Join(metadata, "data_layout")))
+			return filesystem.IgnoreNotExist(os.Remove(filepath.Join(metadata, "data_layout")))
 		case err != nil:
 			return err
 		}
@@ -38,7 +39,7 @@ func removeDataLayout(_ context.Context, metadata string, data []string) error {
 // that a new identity would inherit.
 func checkIdentity(_ context.Context, metadata string, lostIDs []string) error {
 	key, err := os.ReadFile(filepath.Join(metadata, "node_key"))
-	if ignoreNotExist(err) != nil {
+	if filesystem.IgnoreNotExist(err) != nil {
 		return err
 	}
 
@@ -49,11 +50,4 @@ func checkIdentity(_ context.Context, metadata string, lostIDs []string) error {
 		return errors.New("the directory contains the metadata of a lost node")
 	}
 	return nil
-}
-
-func ignoreNotExist(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }

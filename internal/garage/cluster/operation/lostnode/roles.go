@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -122,7 +123,7 @@ func (d *decision) planRoleAcceptance(role adminapi.NodeRole) {
 			Kind: AcceptRole,
 			Node: cmp.Or(name, shortID(role.ID)),
 			ID:   role.ID,
-			Host: render.TagValue(role.Tags, v1beta2.TagKubernetesNode),
+			Host: lists.AfterPrefix(role.Tags, v1beta2.TagKubernetesNode),
 		})
 	}
 }
@@ -133,7 +134,7 @@ func (d *decision) diagnoseRole(role adminapi.NodeRole) {
 	_, exists := d.Nodes.Get(name)
 	advice := "Otherwise remove the role, which cannot be undone"
 	isOwn := slices.Contains(role.Tags, render.ClusterTag(d.Cluster))
-	if other := render.TagValue(role.Tags, v1beta2.TagCluster); other != "" && !isOwn {
+	if other := lists.AfterPrefix(role.Tags, v1beta2.TagCluster); other != "" && !isOwn {
 		cluster, namespace, _ := strings.Cut(other, "/")
 		advice = fmt.Sprintf("Otherwise declare it lost in GarageCluster %s of namespace %s, which added it and can stop "+
 			"it. Only if that cluster is gone, remove the role here, which cannot be undone", cluster, namespace)

@@ -7,8 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/agent/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/filesystem"
 )
 
 // Tasks are the operator subcommands that run on the metadata directory of a stopped node, by name.
@@ -41,5 +41,5 @@ func purgeLayout(_ context.Context, metadata, purgeID string) error {
 	if err != nil {
 		return err
 	}
-	return metadatadir.Flush(metadata)
+	return filesystem.Flush(metadata)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // newestView returns the response with the newest layout. It prefers nodes with a verified ID, of which a recreated
@@ -36,8 +37,8 @@ func newestView(snap observe.Snapshot) observe.Process {
 func (s *State) addRoles(roles []adminapi.NodeRole) {
 	for _, role := range roles {
 		key := slotKey{
-			pool: render.TagValue(role.Tags, v1beta2.TagNodeLocalPool),
-			node: render.TagValue(role.Tags, v1beta2.TagKubernetesNode),
+			pool: lists.AfterPrefix(role.Tags, v1beta2.TagNodeLocalPool),
+			node: lists.AfterPrefix(role.Tags, v1beta2.TagKubernetesNode),
 		}
 		_, lost := observe.LostRecord(s.cluster, role.ID) // its replacement may run on the same Node
 		taggedAsMember := key.pool != "" && key.node != "" && slices.Contains(role.Tags, render.ClusterTag(s.cluster))

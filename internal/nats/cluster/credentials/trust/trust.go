@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -303,11 +304,7 @@ func olderThan(version, least string) bool {
 
 // otherSystemAccount returns the servers that are configured with a different system account.
 func (in Input) otherSystemAccount() []string {
-	var others []string
-	for _, server := range slices.Sorted(maps.Keys(in.Running)) {
-		if in.Running[server] != in.SystemAccount.Claims.Subject {
-			others = append(others, server)
-		}
-	}
-	return others
+	return lists.Filter(slices.Sorted(maps.Keys(in.Running)), func(server string) bool {
+		return in.Running[server] != in.SystemAccount.Claims.Subject
+	})
 }

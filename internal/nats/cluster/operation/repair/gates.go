@@ -48,26 +48,21 @@ func (v view) server() observe.Server { return v.Known().Get(v.step.Server) }
 // repairsMetaGroup reports whether the repair includes the meta group, which has no stream name and sorts first.
 func (v view) repairsMetaGroup() bool { return v.journal.Groups[0].Stream == "" }
 
+// consentTo returns the consent that lets this step go on in one way.
+func (v view) consentTo(way string, lost ...loss.Item) consent.Consent {
+	return consent.Consent{
+		On: v.Cluster, Key: v1beta1.AnnotationAcceptRepairStep, Token: v.step.ID + ":" + way, List: true, Loss: lost,
+	}
+}
+
 // acceptance returns the consent to accept the rebuilt replica and delete the old files.
 func (v view) acceptance() consent.Consent {
-	return consent.Consent{
-		On:    v.Cluster,
-		Key:   v1beta1.AnnotationAcceptRepairStep,
-		Token: v.step.ID + ":rebuilt",
-		List:  true,
-		Loss:  loss.Loss{loss.Whole("the old files of repair", v.step.ID)},
-	}
+	return v.consentTo("rebuilt", loss.Whole("the old files of repair", v.step.ID))
 }
 
 // skipping returns the consent to keep the consumers' positions, although they may skip messages.
 func (v view) skipping() consent.Consent {
-	return consent.Consent{
-		On:    v.Cluster,
-		Key:   v1beta1.AnnotationAcceptRepairStep,
-		Token: v.step.ID + ":positions",
-		List:  true,
-		Loss:  loss.Loss{loss.Whole("the deliveries that consumers skip after repair", v.step.ID)},
-	}
+	return v.consentTo("positions", loss.Whole("the deliveries that consumers skip after repair", v.step.ID))
 }
 
 // next returns the plan for the present step.
@@ -251,7 +246,7 @@ func (v view) checkOtherDamage() wait.Wait {
 
 // checkTrim blocks the restart of a kept replica that another replica will lead meanwhile.
 func (v view) checkTrim() wait.Wait {
-	idle := consent.Consent{On: v.Cluster, Key: v1beta1.AnnotationAcceptRepairStep, Token: v.step.ID + ":idle", List: true}
+	idle := v.consentTo("idle")
 	isReplicated := slices.ContainsFunc(v.journal.Groups, func(g v1beta1.RepairedGroup) bool { return len(g.Rebuild) > 0 })
 	return gateIdle.If(v.step.Action == storecheck.Trim && isReplicated && !idle.Given(),
 		v.step.Server+" can copy the holes of another replica if it falls behind during its restart").

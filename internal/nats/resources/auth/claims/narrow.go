@@ -6,6 +6,7 @@ import (
 
 	"github.com/nats-io/jwt/v2"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/wildcard"
 )
 
@@ -17,7 +18,7 @@ import (
 func Narrows(previous string, wanted *jwt.UserClaims) bool {
 	old := DecodeUser(previous)
 	endsBearer := old.BearerToken && !wanted.BearerToken
-	changesRole := tagValue(old, roleTag) != tagValue(wanted, roleTag)
+	changesRole := lists.AfterPrefix(old.Tags, roleTag) != lists.AfterPrefix(wanted.Tags, roleTag)
 	if old.Subject != wanted.Subject || endsBearer || changesRole || Lifetime(old) != Lifetime(wanted) {
 		return true
 	}
@@ -45,12 +46,9 @@ func orEverything(allowed []string) []string {
 }
 
 func coversAll(patterns, subjects []string) bool {
-	for _, subject := range subjects {
-		if !slices.ContainsFunc(patterns, func(pattern string) bool { return covers(pattern, subject) }) {
-			return false
-		}
-	}
-	return true
+	return lists.All(subjects, func(subject string) bool {
+		return slices.ContainsFunc(patterns, func(pattern string) bool { return covers(pattern, subject) })
+	})
 }
 
 // covers reports whether pattern matches everything that subject matches. jwt.Subject.IsContainedIn is unsuitable,

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/nats-io/jwt/v2"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // The tags of a user JWT. Roles can use the namespace in their subjects.
@@ -18,18 +20,9 @@ const (
 	lifetimeTag = "lifetime:"
 )
 
-func tagValue(user *jwt.UserClaims, prefix string) string {
-	for _, tag := range user.Tags {
-		if value, found := strings.CutPrefix(tag, prefix); found {
-			return value
-		}
-	}
-	return ""
-}
-
 // Lifetime returns the spec.jwtTTL of a user's claims, or zero if they do not expire.
 func Lifetime(user *jwt.UserClaims) time.Duration {
-	seconds, _ := strconv.ParseInt(tagValue(user, lifetimeTag), 10, 64)
+	seconds, _ := strconv.ParseInt(lists.AfterPrefix(user.Tags, lifetimeTag), 10, 64)
 	return time.Duration(seconds) * time.Second
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/shared/jsaccess"
@@ -106,7 +107,7 @@ func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.User
 
 // SetNamespace lets the subjects of a user's role refer to its namespace.
 func SetNamespace(user *jwt.UserClaims, namespace string) {
-	if tagValue(user, roleTag) != "" {
+	if lists.AfterPrefix(user.Tags, roleTag) != "" {
 		user.Tags.Add(namespaceTag + namespace)
 	}
 }
