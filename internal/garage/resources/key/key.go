@@ -307,7 +307,8 @@ func (s *syncer) updateKey(ctx context.Context) error {
 func (s *syncer) checkExpiry() error {
 	if at := s.observed.Expiration; !at.IsZero() && !at.After(s.Clock.Now()) {
 		return resource.Stalled(v1beta1.ReasonKeyExpired, "The key expired at %s.", at.UTC().Format(time.RFC3339)).
-			With(wait.EditSpec("Set a later spec.expiresAt, or replace that field with spec.neverExpires"))
+			With(wait.Do("If the key has leaked or is no longer needed, delete its GarageKey"),
+				wait.EditSpec("To use it again, set a later spec.expiresAt, or replace that field with spec.neverExpires"))
 	}
 	return nil
 }
