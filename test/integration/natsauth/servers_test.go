@@ -3,6 +3,7 @@
 package natsauth
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -47,13 +48,14 @@ func resolverDir(server *realnats.Server) string {
 }
 
 // storedJWT returns the account JWT on a server's disk, or "". The server empties the file before it writes a new JWT.
-func storedJWT(server *realnats.Server, account string) string {
-	for deadline := time.Now().Add(timeout); ; time.Sleep(time.Millisecond) {
-		content, err := os.ReadFile(filepath.Join(resolverDir(server), account+".jwt"))
-		if err != nil || len(content) > 0 || time.Now().After(deadline) {
-			return string(content)
-		}
-	}
+func storedJWT(server *realnats.Server, account string) (token string) {
+	_ = wait.PollUntilContextTimeout(context.Background(), time.Millisecond, timeout, true, /* immediate */
+		func(context.Context) (bool, error) {
+			content, err := os.ReadFile(filepath.Join(resolverDir(server), account+".jwt"))
+			token = string(content)
+			return token != "", err
+		})
+	return token
 }
 
 func dial(server *realnats.Server, credentials []byte, options ...nats.Option) (*nats.Conn, error) {

@@ -138,20 +138,12 @@ func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporte
 	invalid := claims.ValidateImport(s.Status.PublicKey, imported)
 	isPrivate := export.Access == v1beta1.AccessPrivate
 	wasPrivate := previous.Token != ""
-	isAdmitted := true
-
-	// The exporter's JWT lags behind its spec while an edit waits or is refused.
+	keepsToken, isAdmitted := false, true
 	if invalid != nil || imported.Subject != previous.Subject || wasPrivate != isPrivate {
-		signed := s.signedExports(exporter)
-		imported = claims.WorkingImport(imported, &previous, signed)
-		running := claims.ExportFor(imported, signed)
-		hadToken := wasPrivate && wildcard.Covers(previous.Subject, imported.Subject)
-		isPrivate = isPrivate || (hadToken && running != nil && running.TokenReq)
-		isUnsigned := exporter.JWT == "" // during its adoption, only the spec says who has a token
-		isAdmitted = hadToken || running != nil || isUnsigned || s.importsOnServers(imported)
+		imported, keepsToken, isAdmitted = s.followSigned(imported, &previous, exporter)
 	}
 
-	if isPrivate && from.Signers != nil {
+	if (isPrivate || keepsToken) && from.Signers != nil {
 		if !isAdmitted {
 			return cmp.Or[error](invalid, resource.Waiting(v1beta1.ReasonPending,
 				"the export waits until the spec of its account is signed").With(exporter.ID().Inspect(v1beta1.ConditionReady)))
@@ -180,13 +172,23 @@ func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporte
 	return invalid
 }
 
-// signedExports returns the exports in another account's JWT that its last signed spec has opened to this account.
-func (s *State) signedExports(exporter refs.Account) jwt.Exports {
-	return slices.DeleteFunc(claims.SignedExports(exporter.JWT), func(signed *jwt.Export) bool {
+// followSigned limits a changed import to the exporter's JWT, which lags behind its spec while an edit waits or is
+// refused. keepsToken is true if that JWT still needs the previous token, and isAdmitted if a token opens nothing new.
+func (s *State) followSigned(
+	wanted, previous *jwt.Import, exporter refs.Account,
+) (imported *jwt.Import, keepsToken, isAdmitted bool) {
+	open := slices.DeleteFunc(claims.SignedExports(exporter.JWT), func(signed *jwt.Export) bool {
 		return slices.ContainsFunc(exporter.PrivateExports, func(export v1beta1.PrivateExportStatus) bool {
 			return export.Name == signed.Name && !s.isAmong(export.Importers, exporter)
 		})
 	})
+	imported = claims.WorkingImport(wanted, previous, open)
+	running := claims.ExportFor(imported, open)
+
+	hadToken := previous.Token != "" && wildcard.Covers(previous.Subject, imported.Subject)
+	isUnsigned := exporter.JWT == "" // during its adoption, only the spec says who has a token
+	isAdmitted = hadToken || running != nil || isUnsigned || s.importsOnServers(imported)
+	return imported, hadToken && running != nil && running.TokenReq, isAdmitted
 }
 
 // importsOnServers reports whether a JWT that the status lacks, as in a takeover, already has the import.
