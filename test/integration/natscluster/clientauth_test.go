@@ -137,6 +137,34 @@ func TestClientCertificatesAreReloaded(t *testing.T) {
 	l.Expect(l.stops(from)).To(gomega.BeEmpty())
 }
 
+// Without JWT accounts, the controller has no open connection through which it could request the reload.
+func TestNewControllerCertificateRestartsWithoutWaitingForAReload(t *testing.T) {
+	tier.Exhaustive(t)
+	t.Parallel()
+
+	cluster := plain("demo", 2)
+	l := startSecured(t, cluster)
+	cluster.Spec.TLS.ClientAuth = verified
+	l.Add(cluster)
+	l.untilSteady("demo")
+
+	old := env.Get(l.lab, "demo-controller-tls", &corev1.Secret{})
+	leaked, err := tls.X509KeyPair(old.Data[corev1.TLSCertKey], old.Data[corev1.TLSPrivateKeyKey])
+	l.Must(err)
+	config := l.presenting(nil, "")
+	config.Certificates = []tls.Certificate{leaked}
+	l.Expect(l.admits("tls", config)).To(gomega.BeTrue())
+
+	l.stopControllers()
+	l.untilReloaded(func() {
+		l.delete(old)
+		l.stopControllers = l.startController(controllerOptions{})
+	})
+	l.Expect(l.steps("demo")).To(gomega.ContainElement(gomega.ContainSubstring("remote error: tls")))
+	l.Expect(l.admits("tls", config)).To(gomega.BeFalse())
+	l.Expect(l.admits("tls", l.presenting(l.clients, "a"))).To(gomega.BeTrue())
+}
+
 func onEveryListener(auth v1beta1.ClientAuth) func(*v1beta1.NatsClusterSpec) {
 	return func(s *v1beta1.NatsClusterSpec) {
 		listener := v1beta1.Listener{TLS: fromSecret("server")}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"time"
 
@@ -124,12 +125,14 @@ func (o *Observer) DisconnectLeaves(ctx context.Context, server, id string, acco
 	return api.DisconnectLeaves(ctx, server, id, accounts)
 }
 
-// reloadAsGeneratedUser connects and reloads. A failed login or certificate check counts as a refusal, because waiting
-// would not help.
+// reloadAsGeneratedUser connects and reloads. A failed login, or a failed certificate check on either side, counts as a
+// refusal, because waiting would not help.
 func (o *Observer) reloadAsGeneratedUser(ctx context.Context, id string) error {
 	err := o.Connect(ctx)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	if untrusted || errors.Is(err, nats.ErrAuthorization) {
+	failed, isNetwork := errors.AsType[*net.OpError](err)
+	isTLSAlert := isNetwork && failed.Op == "remote error"
+	if untrusted || isTLSAlert || errors.Is(err, nats.ErrAuthorization) {
 		return fmt.Errorf("%w: %w", sysapi.ErrRefused, err)
 	}
 	if err != nil {
