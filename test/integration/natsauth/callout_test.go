@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/claims"
-	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/discard"
+	"github.com/holdfast-dev/holdfast/internal/nats/resources/auth/preflight"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/callout"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -91,7 +91,8 @@ func TestCalloutAndMappings(t *testing.T) {
 
 	edited := env.Get(l, "login", &v1beta1.NatsAccount{})
 	edited.Spec.AuthCallout = v1beta1.AuthCallout{}
-	l.Expect(discard.Preview(t.Context(), l.Client, edited)).To(gomega.ConsistOf(
+	checker := preflight.Checker{Planned: l.Client, Stored: l.Client}
+	l.Expect(checker.Preview(t.Context(), edited)).To(gomega.ConsistOf(
 		gomega.HaveField("Action", preview.Update), gomega.HaveField("Action", preview.Blocked)))
 
 	l.removeAndWait(userKind, "login-service")
