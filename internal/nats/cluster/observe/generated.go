@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"time"
 
@@ -130,9 +129,7 @@ func (o *Observer) DisconnectLeaves(ctx context.Context, server, id string, acco
 func (o *Observer) reloadAsGeneratedUser(ctx context.Context, id string) error {
 	err := o.Connect(ctx)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	failed, isNetwork := errors.AsType[*net.OpError](err)
-	isTLSAlert := isNetwork && failed.Op == "remote error"
-	if untrusted || isTLSAlert || errors.Is(err, nats.ErrAuthorization) {
+	if untrusted || IsTLSRefusal(err) || errors.Is(err, nats.ErrAuthorization) {
 		return fmt.Errorf("%w: %w", sysapi.ErrRefused, err)
 	}
 	if err != nil {

@@ -61,6 +61,13 @@ type loginError struct{ error }
 // Unwrap returns the cause.
 func (e loginError) Unwrap() error { return e.error }
 
+// IsTLSRefusal reports whether a server has ended the login with a TLS alert, as for an unknown certificate.
+func IsTLSRefusal(err error) bool {
+	login, isLogin := errors.AsType[loginError](err)
+	op, isNetwork := errors.AsType[*net.OpError](login.error)
+	return isLogin && isNetwork && op.Op == "remote error"
+}
+
 // unreachable reports whether the error is from opening the TCP connection.
 func unreachable(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)

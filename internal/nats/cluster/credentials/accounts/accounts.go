@@ -356,7 +356,7 @@ func (r *Result) reload(ctx context.Context, env step.Env, snap observe.Snapshot
 		if !env.DryRun && server.ConfigMap != nil && reload.SafeToReload(server, process) {
 			err = reloader(ctx, process.ID)
 		}
-		if !errors.Is(err, sysapi.ErrRefused) {
+		if !errors.Is(err, sysapi.ErrRefused) || observe.IsTLSRefusal(err) { // the rollout ends a TLS refusal
 			r.Pending = append(r.Pending, server.Name)
 			continue
 		}
