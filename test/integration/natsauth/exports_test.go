@@ -62,8 +62,15 @@ func TestWiderExportLosesNoMessage(t *testing.T) {
 
 	l.awaitDistributed("importer")
 	l.Must(exporter.Publish("orders.us.new", []byte(strconv.Itoa(sent))))
-	for i := range sent + 1 {
-		l.Expect(orders.NextMsg(timeout)).To(gomega.HaveField("Data", []byte(strconv.Itoa(i))))
+
+	// The server subscribes to the new import before it drops the old one, so a message can arrive twice.
+	for next := 0; next <= sent; {
+		message, err := orders.NextMsg(timeout)
+		l.Must(err)
+		if string(message.Data) != strconv.Itoa(next-1) {
+			l.Expect(string(message.Data)).To(gomega.Equal(strconv.Itoa(next)))
+			next++
+		}
 	}
 }
 
